@@ -272,10 +272,10 @@ impl Session {
                 self.update_removed_servers(&message.removed_servers)?;
                 self.update_firmware_key_request(message.wants_firmware_key);
                 self.reconcile_tunnels(message.wants_tunnel)?;
-                let virtual_ips = message.virtual_ips_json.clone();
-                match wire::instruction(message) {
+                let virtual_ips = muster_proto::convert(&message.virtual_ips);
+                match wire::instruction(*message) {
                     Ok(instruction) => {
-                        self.update_virtual_ips(&virtual_ips, &instruction);
+                        self.update_virtual_ips(virtual_ips, &instruction);
                         self.update_requirements(&instruction);
                         self.update_prefetch(&instruction);
                         self.show(&instruction);

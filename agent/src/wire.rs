@@ -52,7 +52,7 @@ pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError>
         steps: message.steps.into_iter().map(step).collect::<Result<_, _>>()?,
         complete: message.complete,
         kubernetes_version: message.kubernetes_version,
-        requirements: serde_json::from_str(&message.requirements_json).ok(),
+        requirements: message.requirements.as_ref().and_then(muster_proto::convert),
     })
 }
 
@@ -67,7 +67,7 @@ fn step(message: join::Step) -> Result<Step, WireError> {
         done: message.done,
         payload: message.payload.map(|sealed| SealedToNode { enc: sealed.enc, ciphertext: sealed.ciphertext }),
         limit: (message.limit_ms > 0).then(|| Duration::from_millis(message.limit_ms)),
-        argument: message.argument,
+        argument: message.argument.map(join::step::Argument::into_text).unwrap_or_default(),
     })
 }
 

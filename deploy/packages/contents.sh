@@ -33,7 +33,9 @@ lay_out() { # FOLDER: stages the file trees of both packages
   for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/{*.md,*.png,*/*.md} examples/{*.*,*/*}; do
     put 644 "$page" "usr/share/doc/muster/$page"
   done
-  chmod 755 "$root/usr/share/doc/muster/examples/pipeline.sh"
+  chmod 755 "$root"/usr/share/doc/muster/examples/{client.py,pipeline.sh}
+  for page in proto/muster/*/v1/*.proto; do put 644 "$page" "usr/share/muster/$page"; done
+  "$BIN/muster" cluster schema >"$root/usr/share/muster/cluster.schema.json"
   mkdir -p "$root"/usr/share/man/man{1,8}
   for page in "$manual"/*; do
     case ${page##*/} in muster-agent*) ;; *) gzip -9n <"$page" >"$root/usr/share/man/man1/${page##*/}.gz" ;; esac

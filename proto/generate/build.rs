@@ -6,17 +6,23 @@
 
 use std::{env, error::Error, path::PathBuf};
 
-const FILES: [&str; 5] = [
+const FILES: [&str; 11] = [
     "muster/enrolment/v1/enrolment.proto",
     "muster/join/v1/join.proto",
-    "muster/admin/v1/admin.proto",
+    "muster/admin/v1/cluster.proto",
+    "muster/admin/v1/node.proto",
+    "muster/admin/v1/token.proto",
+    "muster/admin/v1/job.proto",
+    "muster/admin/v1/server.proto",
+    "muster/admin/v1/user.proto",
+    "muster/admin/v1/fleet.proto",
     "muster/internal/raft/v1/raft.proto",
     "etcd/members.proto",
 ];
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 17] = [
+const SECRET: [&str; 18] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
     ".muster.join.v1.File",
@@ -25,6 +31,7 @@ const SECRET: [&str; 17] = [
     ".muster.admin.v1.ImportClusterRequest",
     ".muster.admin.v1.SetClusterCredentialsRequest",
     ".muster.admin.v1.JoinCommand",
+    ".muster.admin.v1.GeneratedToken",
     ".muster.admin.v1.CreateTokenRequest",
     ".muster.admin.v1.CreateServerTokenRequest",
     ".muster.admin.v1.DashboardLink",
@@ -56,10 +63,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     pbjson_build::Builder::new()
         .register_descriptors(&descriptors)?
         .btree_map([".muster"])
-        .exclude([".muster.admin.v1.ClusterSpec", ".muster.enrolment.v1.Facts", ".muster.join.v1.Preflight"])
-        .build(&[".muster.enrolment.v1", ".muster.join.v1", ".muster.admin.v1"])?;
-    for file in FILES {
-        println!("cargo:rerun-if-changed=../{file}");
-    }
+        .emit_fields()
+        .exclude([".muster.enrolment.v1.Facts", ".muster.join.v1.Preflight"])
+        .build(&[".muster.enrolment.v1", ".muster.job.v1", ".muster.join.v1", ".muster.admin.v1"])?;
+    // As in a cluster file, a field of the spec is omitted if it is not set.
+    pbjson_build::Builder::new()
+        .register_descriptors(&descriptors)?
+        .btree_map([".muster"])
+        .build(&[".muster.cluster.v1"])?;
+    println!("cargo:rerun-if-changed=../muster");
+    println!("cargo:rerun-if-changed=../etcd");
     Ok(())
 }

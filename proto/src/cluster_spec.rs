@@ -1,34 +1,55 @@
-//! Conversions for the `ClusterSpec` protobuf message, which holds the spec as a JSON string. When
-//! the message itself is serialised to JSON, the spec appears as an object, not as a string.
+//! Converts between a cluster spec and its protobuf message. The message is generated from the spec's
+//! type (proto/cluster/tests/spec_proto.rs), so both have the same JSON form.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, ser::Error as _};
+use muster_cluster::maintenance::upgrade::NamedFile;
 use serde_json::Value;
 
-use crate::admin::v1::ClusterSpec;
+use crate::admin::v1::{ClusterSpec, UpgradeFile};
 
+/// Returns each pool's `maxUnavailable`. The spec has a number or a percentage, and the message has a
+/// string for both.
+fn budgets(spec: &mut Value) -> impl Iterator<Item = &mut Value> {
+    let pools = spec.get_mut("pools").and_then(Value::as_array_mut).into_iter().flatten();
+    pools.filter_map(|pool| pool.get_mut("maxUnavailable"))
+}
+
+/// Yields an empty message, which servers reject, if kubeadm fields of `spec` are not objects.
 impl From<&muster_cluster::ClusterSpec> for ClusterSpec {
     fn from(spec: &muster_cluster::ClusterSpec) -> Self {
-        Self { json: spec.to_json().to_string() }
+        let mut json = spec.to_json();
+        budgets(&mut json).filter(|it| it.is_number()).for_each(|count| *count = count.to_string().into());
+        serde_json::from_value(json).unwrap_or_default()
     }
 }
 
 impl ClusterSpec {
-    /// Parses a spec from a server's response, ignoring unknown fields. Returns an empty spec if it
-    /// cannot be parsed.
+    /// Returns the spec as it is written in a cluster file.
+    #[must_use]
+    pub fn to_json(&self) -> Value {
+        let mut json = serde_json::to_value(self).unwrap_or_default();
+        for budget in budgets(&mut json) {
+            if let Some(count) = budget.as_str().and_then(|text| text.parse::<u64>().ok()) {
+                *budget = count.into();
+            }
+        }
+        json
+    }
+
+    /// Converts the spec in a server's response. Returns an empty spec if it has an unknown value.
     #[must_use]
     pub fn read(&self) -> muster_cluster::ClusterSpec {
-        muster_cluster::ClusterSpec::from_response(&self.json).unwrap_or_default()
+        serde_json::from_value(self.to_json()).unwrap_or_default()
     }
 }
 
-impl Serialize for ClusterSpec {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serde_json::from_str::<Value>(&self.json).map_err(S::Error::custom)?.serialize(serializer)
+impl From<NamedFile> for UpgradeFile {
+    fn from(NamedFile { name, url, sha256, architecture, control_planes_only }: NamedFile) -> Self {
+        Self { name, url, sha256, architecture, control_planes_only }
     }
 }
 
-impl<'de> Deserialize<'de> for ClusterSpec {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Value::deserialize(deserializer).map(|value| Self { json: value.to_string() })
+impl From<UpgradeFile> for NamedFile {
+    fn from(UpgradeFile { name, url, sha256, architecture, control_planes_only }: UpgradeFile) -> Self {
+        Self { name, url, sha256, architecture, control_planes_only }
     }
 }

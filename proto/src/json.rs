@@ -1,19 +1,85 @@
-//! Protobuf messages that carry a `muster-cluster` type as JSON in their only field, `string json =
-//! 1`. When such a message is serialised with serde, the value appears as an object, not as a
-//! string.
+//! `google.protobuf.Struct`, and the messages that carry a `muster-cluster` type in such a field.
 
 use std::ops::{Deref, DerefMut};
 
 use prost::bytes::{Buf, BufMut};
-use prost::encoding::{DecodeContext, WireType, skip_field, string};
+use prost::encoding::{DecodeContext, WireType, message, skip_field};
 use prost::{DecodeError, Message};
+use prost_types::{ListValue, value::Kind};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::{Map, Value};
 
-/// The field number of `json`.
+/// The number of the only field of a [`Json`] message.
 const FIELD: u32 = 1;
 
-/// Wraps a serde value as a protobuf message. Decoding ignores unknown fields, because the sender
-/// may be newer.
+/// A `google.protobuf.Struct`, as a JSON object. Its numbers are doubles on the wire, so whole
+/// numbers are decoded as integers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Struct(pub Map<String, Value>);
+
+fn encode_object(fields: Map<String, Value>) -> prost_types::Struct {
+    prost_types::Struct { fields: fields.into_iter().map(|(name, value)| (name, encode_value(value))).collect() }
+}
+
+fn encode_value(value: Value) -> prost_types::Value {
+    let kind = match value {
+        Value::Null => Kind::NullValue(0),
+        Value::Bool(value) => Kind::BoolValue(value),
+        Value::Number(number) => Kind::NumberValue(number.as_f64().unwrap_or_default()),
+        Value::String(text) => Kind::StringValue(text),
+        Value::Array(items) => Kind::ListValue(ListValue { values: items.into_iter().map(encode_value).collect() }),
+        Value::Object(fields) => Kind::StructValue(encode_object(fields)),
+    };
+    prost_types::Value { kind: Some(kind) }
+}
+
+fn decode_object(wire: prost_types::Struct) -> Map<String, Value> {
+    wire.fields.into_iter().map(|(name, value)| (name, decode_value(value))).collect()
+}
+
+fn decode_value(wire: prost_types::Value) -> Value {
+    match wire.kind {
+        None | Some(Kind::NullValue(_)) => Value::Null,
+        Some(Kind::BoolValue(value)) => value.into(),
+        Some(Kind::NumberValue(number)) if number == number as u64 as f64 => (number as u64).into(),
+        Some(Kind::NumberValue(number)) if number == number as i64 as f64 => (number as i64).into(),
+        Some(Kind::NumberValue(number)) => number.into(),
+        Some(Kind::StringValue(text)) => text.into(),
+        Some(Kind::ListValue(list)) => list.values.into_iter().map(decode_value).collect(),
+        Some(Kind::StructValue(fields)) => decode_object(fields).into(),
+    }
+}
+
+impl Message for Struct {
+    fn encode_raw(&self, buf: &mut impl BufMut) {
+        encode_object(self.0.clone()).encode_raw(buf);
+    }
+
+    fn merge_field(
+        &mut self,
+        tag: u32,
+        wire_type: WireType,
+        buf: &mut impl Buf,
+        context: DecodeContext,
+    ) -> Result<(), DecodeError> {
+        let mut entry = prost_types::Struct::default();
+        entry.merge_field(tag, wire_type, buf, context)?;
+        self.0.extend(decode_object(entry));
+        Ok(())
+    }
+
+    fn encoded_len(&self) -> usize {
+        encode_object(self.0.clone()).encoded_len()
+    }
+
+    fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
+/// Wraps a serde value as a message whose only field is a `Struct`. Decoding ignores unknown fields,
+/// because the sender may be newer. The JSON form is that of the value itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Json<T>(pub T);
@@ -24,9 +90,10 @@ pub type FactsJson = Json<muster_cluster::Facts>;
 pub type PreflightJson = Json<muster_cluster::Preflight>;
 
 impl<T: Serialize> Json<T> {
-    fn text(&self) -> String {
+    fn fields(&self) -> prost_types::Struct {
         // Cannot fail: these types contain only strings, numbers, lists and string-keyed maps.
-        serde_json::to_string(&self.0).unwrap_or_default()
+        let Ok(Value::Object(fields)) = serde_json::to_value(&self.0) else { return prost_types::Struct::default() };
+        encode_object(fields)
     }
 }
 
@@ -52,7 +119,7 @@ impl<T> From<T> for Json<T> {
 
 impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T> {
     fn encode_raw(&self, buf: &mut impl BufMut) {
-        string::encode(FIELD, &self.text(), buf);
+        message::encode(FIELD, &self.fields(), buf);
     }
 
     #[expect(deprecated, reason = "prost has no other way to construct a DecodeError")]
@@ -66,16 +133,16 @@ impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T
         if tag != FIELD {
             return skip_field(wire_type, tag, buf, context);
         }
-        let mut text = String::new();
-        string::merge(wire_type, &mut text, buf, context)?;
+        let mut fields = prost_types::Struct::default();
+        message::merge(wire_type, &mut fields, buf, context)?;
         // Discard serde's error message, which would echo untrusted input.
-        self.0 = muster_cluster::json::from_newer(&text)
-            .map_err(|_| DecodeError::new("JSON does not match the expected schema"))?;
+        self.0 = muster_cluster::json::from_newer_value(decode_object(fields).into())
+            .map_err(|_| DecodeError::new("the fields do not match the expected schema"))?;
         Ok(())
     }
 
     fn encoded_len(&self) -> usize {
-        string::encoded_len(FIELD, &self.text())
+        message::encoded_len(FIELD, &self.fields())
     }
 
     fn clear(&mut self) {

@@ -9,7 +9,7 @@
 //! [`Connector`] builds a channel over a caller-supplied connection, and [`tunnel`] carries a TCP
 //! connection over a call. Conversions to and from domain types live in the server's `api/wire` and
 //! the agent's `wire` modules. The JSON form of the messages (`-o json`) is protobuf's canonical
-//! mapping.
+//! mapping, with default values.
 //!
 //! `proto/generate` produces the files in `generated`. See CONTRIBUTING.md for how to regenerate
 //! them.
@@ -28,16 +28,20 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod admin_client;
 mod channel;
 mod cluster_spec;
 mod codec;
 mod etcd_report;
+mod job_input;
 mod json;
 mod redacted;
 mod timestamp;
 pub mod tunnel;
 
-pub use json::{FactsJson, Json, PreflightJson};
+pub use admin_client::AdminClient;
+pub use job_input::convert;
+pub use json::{FactsJson, Json, PreflightJson, Struct};
 
 /// The enrolment API, with which a new machine authenticates and obtains a certificate.
 pub mod enrolment {
@@ -65,6 +69,67 @@ pub mod admin {
     pub mod v1 {
         include!("generated/zz_generated.muster.admin.v1.rs");
         include!("generated/zz_generated.muster.admin.v1.serde.rs");
+
+        pub use crate::cluster::v1::ClusterSpec;
+    }
+
+    /// The traits that a server implements, and the routes to such an implementation.
+    pub mod services {
+        use std::sync::Arc;
+
+        use tonic::service::Routes;
+
+        use super::v1;
+        pub use super::v1::{
+            cluster_service_server::ClusterService, fleet_service_server::FleetService, job_service_server::JobService,
+            node_service_server::NodeService, server_service_server::ServerService, token_service_server::TokenService,
+            user_service_server::UserService,
+        };
+
+        /// Returns the routes to all services of `server`. The limits are the sizes of one request and
+        /// of one response, in bytes.
+        pub fn routes<T>(server: T, request_max: usize, response_max: usize) -> Routes
+        where
+            T: ClusterService + NodeService + TokenService + JobService + ServerService + UserService + FleetService,
+        {
+            let server = Arc::new(server);
+            macro_rules! route {
+                ($($module:ident::$name:ident),*) => {
+                    Routes::default()$(.add_service(
+                        v1::$module::$name::from_arc(server.clone())
+                            .max_decoding_message_size(request_max)
+                            .max_encoding_message_size(response_max),
+                    ))*
+                };
+            }
+            route!(
+                cluster_service_server::ClusterServiceServer,
+                node_service_server::NodeServiceServer,
+                token_service_server::TokenServiceServer,
+                job_service_server::JobServiceServer,
+                server_service_server::ServerServiceServer,
+                user_service_server::UserServiceServer,
+                fleet_service_server::FleetServiceServer
+            )
+        }
+    }
+}
+
+/// The inputs of jobs and preflight checks.
+pub mod job {
+    /// Version 1.
+    pub mod v1 {
+        include!("generated/zz_generated.muster.job.v1.rs");
+        include!("generated/zz_generated.muster.job.v1.serde.rs");
+    }
+}
+
+/// The typed form of a cluster file's `spec`.
+pub mod cluster {
+    /// Version 1.
+    pub mod v1 {
+        include!("generated/zz_generated.muster.cluster.v1.rs");
+        include!("generated/zz_generated.muster.cluster.v1.serde.rs");
     }
 }
 

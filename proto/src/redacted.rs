@@ -22,6 +22,7 @@ redact!(
     crate::admin::v1::ImportClusterRequest,
     crate::admin::v1::SetClusterCredentialsRequest,
     crate::admin::v1::JoinCommand,
+    crate::admin::v1::GeneratedToken,
     crate::admin::v1::CreateTokenRequest,
     crate::admin::v1::CreateServerTokenRequest,
     crate::admin::v1::DashboardLink,

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
-use muster_proto::{FILE_DESCRIPTOR_SET, Timestamp};
+use muster_proto::{FILE_DESCRIPTOR_SET, Struct, Timestamp, admin::v1::ClusterSpec};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 
@@ -78,21 +78,38 @@ fn is_blessed() -> bool {
     std::env::var_os("MUSTER_BLESS").is_some_and(|word| word == "1")
 }
 
-/// Encodes an enrolment request by hand in the standard protobuf format: field 5 is a message whose
-/// field 1 is the JSON in `facts`.
+/// Encodes an enrolment request by hand: field 5 is a message whose field 1 is the `Struct` of `facts`.
 fn statement_with(facts: &str) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    prost::encoding::message::encode(5, &facts.to_owned(), &mut bytes);
+    let (mut fields, mut bytes) = (Vec::new(), Vec::new());
+    prost::encoding::message::encode(1, &serde_json::from_str::<Struct>(facts).unwrap(), &mut fields);
+    prost::encoding::bytes::encode(5, &fields, &mut bytes);
     bytes
 }
 
 #[test]
-fn facts_encode_as_json_and_ignore_unknown_fields() {
+fn facts_encode_as_a_struct_and_ignore_unknown_fields() {
     use muster_proto::enrolment::v1::Statement;
     let newer = statement_with(r#"{"uuid":"7a0f","numberOfMoons":[2]}"#);
     let statement = Statement::decode(newer.as_slice()).unwrap();
     assert_eq!(statement.encode_to_vec(), statement_with(r#"{"uuid":"7a0f"}"#));
-    assert_eq!(serde_json::to_string(&statement).unwrap(), r#"{"facts":{"uuid":"7a0f"}}"#);
+    assert_eq!(serde_json::to_value(&statement).unwrap()["facts"].to_string(), r#"{"uuid":"7a0f"}"#);
     let refusal = Statement::decode(statement_with(r#"{"macs":"Let it in"}"#).as_slice()).unwrap_err();
     assert!(!refusal.to_string().contains("Let it in"), "{refusal}");
+}
+
+#[test]
+fn spec_is_unchanged_by_the_wire_format() {
+    let json = serde_json::json!({
+        "name": "prod",
+        "etcdSnapshots": false,
+        "kubernetes": { "virtualIP": "192.0.2.9", "packageRepository": { "url": "http://r", "signingKey": { "url": "/k" } } },
+        "pools": [
+            { "name": "a", "role": "worker", "maxUnavailable": 3, "drain": { "force": false, "timeout": "0s", "podSelector": "" } },
+            { "name": "b", "role": "worker", "maxUnavailable": "10%", "match": { "board-serial": "7", "mac": ["a"] } },
+        ],
+        "kubeadm": { "kubelet": { "maxPods": 200, "podPidsLimit": -1, "factor": 0.9, "list": [null, {}, [], "", false] } },
+    });
+    let spec = muster_cluster::ClusterSpec::from_json(&json.to_string()).unwrap();
+    let decoded = ClusterSpec::decode(ClusterSpec::from(&spec).encode_to_vec().as_slice()).unwrap();
+    assert_eq!((decoded.to_json(), decoded.read()), (json, spec));
 }

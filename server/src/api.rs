@@ -12,5 +12,6 @@ pub mod listener;
 pub mod middleware;
 pub mod peers;
 mod refused_calls;
+pub mod standard_services;
 pub mod status;
 pub mod wire;

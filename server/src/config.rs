@@ -116,14 +116,16 @@ pub struct Ports {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Seal {
-    /// Where the seal key comes from: a systemd credential, a key file or a passphrase.
+    /// Where the seal key comes from: a systemd credential, a key file, a command or a passphrase.
     pub kind: SealKind,
+    /// For the kind `command`, the program and its arguments. No shell is involved.
+    pub command: Vec<String>,
     /// The file that contains the seal key. The default depends on `kind`. For `file`, it is
     /// [`Config::seal_path`]. For `credential`, it is the systemd credential `seal-key`. For
     /// `passphrase`, it is the systemd credential `seal-passphrase` or a terminal prompt.
     pub path: Option<PathBuf>,
-    /// The file with the previous seal key, set while the seal key is being changed. Both keys must
-    /// be of the same kind. At startup the server re-wraps its keys with the current seal key, and
+    /// The file with the previous seal key, set while the seal key is being changed. Either both
+    /// keys are passphrases, or neither is. At startup the server re-wraps its keys with the current seal key, and
     /// logs when this file can be removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous: Option<PathBuf>,
@@ -139,6 +141,8 @@ pub enum SealKind {
     /// and prints a notice.
     #[default]
     File,
+    /// The output of [`Seal::command`], such as a client of Vault or of a cloud KMS.
+    Command,
     /// A passphrase, read from a file or a prompt.
     Passphrase,
 }
@@ -282,6 +286,9 @@ impl Config {
         config.discovery.check().map_err(|(key, why)| invalid("discovery", key, &why))?;
         config.dashboard.check_with_certificate().map_err(|(key, why)| invalid("dashboard", key, &why))?;
         config.backups.check(&config.server.data_dir).map_err(|(key, why)| invalid("backups", key, why))?;
+        if (config.seal.kind == SealKind::Command) == config.seal.command.is_empty() {
+            return Err(invalid("seal", "command", "is required with kind = \"command\", and has no effect otherwise"));
+        }
         config.check_seal().map_err(|why| invalid("seal", "path", why))?;
         Ok(config)
     }

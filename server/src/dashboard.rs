@@ -2,11 +2,12 @@
 //! sessions.
 //!
 //! A session has exactly its user's permissions: each call goes through [`InProcessClient`] as that user and
-//! passes the same checks as an external call. All sessions share one cache of the fleet's records.
-//! The cache is updated with the credentials of one signed-in user for as long as any session
-//! exists.
+//! passes the same checks as an external call. Sessions whose users may see the same clusters
+//! share one cache of records. It is updated with the credentials of one of those users for as long
+//! as any of the sessions exists.
 
 use std::{
+    collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     rc::Rc,
     sync::{Arc, Weak},
@@ -26,7 +27,10 @@ use muster_cli::{
         router,
     },
 };
-use muster_state::{Digest, record::UserRole};
+use muster_state::{
+    Digest,
+    record::{UserRole, UserScope},
+};
 use muster_trust::Peer;
 use parking_lot::Mutex;
 use tokio::{
@@ -76,12 +80,13 @@ struct Inner {
 
 struct SignedIn {
     browsers: ExpiringMap<BrowserSession>,
-    fleet_cache: Weak<LiveCache>,
+    fleet_caches: BTreeMap<UserScope, Weak<LiveCache>>,
 }
 
 /// A signed-in browser session.
 struct BrowserSession {
     user: Peer,
+    scope: UserScope,
     channel: Channel,
     actions: Actions,
     fleet_cache: Arc<LiveCache>,
@@ -146,7 +151,7 @@ impl DashboardSessions {
                 command: "muster dashboard --link",
             },
             thread: LocalPoolHandle::new(1),
-            signed_in: Mutex::new(SignedIn { browsers: ExpiringMap::new(SESSIONS_MAX), fleet_cache: Weak::new() }),
+            signed_in: Mutex::new(SignedIn { browsers: ExpiringMap::new(SESSIONS_MAX), fleet_caches: BTreeMap::new() }),
         }))
     }
 
@@ -158,11 +163,14 @@ impl DashboardSessions {
         let (channel, (actions, action_queue)) = (in_process.channel(&user), queue());
         let (sessions, own) = (self.clone(), channel.clone());
         thread.spawn_pinned(move || perform(Rc::new(sessions.client_for(&own)), action_queue));
+        let scope = server.store.read(|state| state.scope_of_user(user.spiffe.id()));
         let mut signed_in = self.0.signed_in.lock();
-        let fleet_cache = signed_in.fleet_cache.upgrade().unwrap_or_else(|| Arc::new(self.start_cache()));
-        signed_in.fleet_cache = Arc::downgrade(&fleet_cache);
+        signed_in.fleet_caches.retain(|_, cache| cache.strong_count() > 0);
+        let fleet_cache = signed_in.fleet_caches.get(&scope).and_then(Weak::upgrade);
+        let fleet_cache = fleet_cache.unwrap_or_else(|| Arc::new(self.start_cache(scope.clone())));
+        signed_in.fleet_caches.insert(scope.clone(), Arc::downgrade(&fleet_cache));
         let (watched, _over) = (user.clone(), over.clone().drop_guard());
-        let browser = BrowserSession { user, channel, actions, fleet_cache, over: over.clone(), _over };
+        let browser = BrowserSession { user, scope, channel, actions, fleet_cache, over: over.clone(), _over };
         let cookie = signed_in.browsers.insert(Instant::now() + ttl, browser)?;
         drop(signed_in);
         tokio::spawn(self.clone().end(watched, ttl, over));
@@ -181,13 +189,14 @@ impl DashboardSessions {
         signed_in.browsers.retain(|browser| !browser.over.is_cancelled());
     }
 
-    /// Starts the cache of fleet records that all browser sessions share. The cache fetches updates
+    /// Starts the cache of fleet records that the sessions of `scope` share. The cache fetches updates
     /// as one of the signed-in users, and switches to another when that user's session ends.
-    fn start_cache(&self) -> LiveCache {
+    fn start_cache(&self, scope: UserScope) -> LiveCache {
         let (fleet_cache, sessions) = (FleetCache::default(), Arc::downgrade(&self.0));
         let followed = fleet_cache.clone();
         let follow_task = self.0.thread.spawn_pinned(move || async move {
-            while let Some((fleet, over)) = sessions.upgrade().and_then(|sessions| Self(sessions).any_session_client())
+            while let Some((fleet, over)) =
+                sessions.upgrade().and_then(|sessions| Self(sessions).any_session_client(&scope))
             {
                 over.run_until_cancelled(Box::pin(follow(Rc::new(fleet), followed.clone()))).await;
             }
@@ -195,11 +204,11 @@ impl DashboardSessions {
         LiveCache { fleet_cache, follow_task }
     }
 
-    /// Picks any signed-in browser session. Returns an API client for its user, and a token that is
+    /// Picks any browser session of `scope`. Returns an API client for its user, and a token that is
     /// cancelled when the session ends.
-    fn any_session_client(&self) -> Option<(Fleet, CancellationToken)> {
+    fn any_session_client(&self, scope: &UserScope) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.0.signed_in.lock();
-        let BrowserSession { channel, over, .. } = signed_in.browsers.all().next()?;
+        let BrowserSession { channel, over, .. } = signed_in.browsers.all().find(|it| it.scope == *scope)?;
         Some((self.client_for(channel), over.clone()))
     }
 

@@ -211,7 +211,7 @@ async fn on_fleet(
         force: true,
         cluster: cluster.clone(),
     };
-    let deleted = session.call(async |mut client| client.delete_cluster(delete.clone()).await).await;
+    let deleted = session.call(async |client| client.clusters().delete_cluster(delete.clone()).await).await;
     outcome.and(
         deleted.map(drop).with_context(|| format!("failed to delete cluster {cluster}; use `muster cluster delete`")),
     )
@@ -227,7 +227,7 @@ async fn run_scenario(
 ) -> anyhow::Result<()> {
     let (session, slow_session) =
         (&Session::from_context(context, None)?, &Session::from_context(context, Some(LIST_TIMEOUT))?);
-    let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+    let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
     let spec = spec(cluster, args);
     let applied = create(session, &spec).await?;
     let pin = applied.ca_pins.first().map_or("", String::as_str);
@@ -275,7 +275,7 @@ async fn run_scenario(
 
 async fn nodes(session: &Session, cluster: &str) -> anyhow::Result<Vec<Node>> {
     let request = ListNodesRequest { cluster: cluster.into(), ..ListNodesRequest::default() };
-    Ok(session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items)
+    Ok(session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items)
 }
 
 fn spec(cluster: &str, args: &DemoArgs) -> ClusterSpec {
@@ -300,7 +300,7 @@ fn spec(cluster: &str, args: &DemoArgs) -> ClusterSpec {
 
 async fn create(session: &Session, spec: &ClusterSpec) -> anyhow::Result<Cluster> {
     let request = ApplyClusterRequest { request_id: request_id(), spec: Some(spec.into()), ..Default::default() };
-    let applied = session.call(async |mut client| client.apply_cluster(request.clone()).await).await?;
+    let applied = session.call(async |client| client.clusters().apply_cluster(request.clone()).await).await?;
     applied.cluster.context("the server's response contains no cluster")
 }
 
@@ -318,7 +318,7 @@ async fn token(session: &Session, cluster: &str, pool: &Pool, node: &str) -> any
         uses: if node.is_empty() { pool.count } else { 1 },
         ..CreateTokenRequest::default()
     };
-    session.call(async |mut client| client.create_token(request.clone()).await).await?;
+    session.call(async |client| client.tokens().create_token(request.clone()).await).await?;
     Ok(token)
 }
 

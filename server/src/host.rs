@@ -97,7 +97,7 @@ fn measure(config: &Config, file: PathBuf, has_data: bool) -> Host {
 
 fn sealed(config: &Config) -> Checked {
     if config.seal.kind != SealKind::File {
-        return Err("systemd provides the seal key only to the service".to_owned());
+        return Err("only the service can get the seal key".to_owned());
     }
     let identity = match Identity::read(&config.server.data_dir) {
         Ok(Some(identity)) => identity,

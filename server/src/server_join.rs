@@ -10,7 +10,7 @@ pub mod protocol;
 
 use std::{
     fs::File,
-    io::{Read as _, stdin},
+    io::{Read as _, Write as _, stdin},
     path::Path,
     time::Duration,
 };
@@ -52,7 +52,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 /// Returns a [`Failure`] if the fleet rejects the request permanently, or if the arguments,
 /// configuration or data directory are unusable.
 pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
-    let JoinServerArgs { urls, ca, token_file, token, config, discard_fleet, if_new } = args;
+    let JoinServerArgs { urls, ca, token_file, token, config, discard_fleet, if_new, no_wait, json } = args;
+    let report = |state, server, key| print_outcome(json, state, server, key);
     if token.is_some() {
         let why =
             "a token passed as an argument is visible to all users of this machine and is saved in the shell history";
@@ -64,7 +65,7 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
     let config = Config::load(config.as_deref()).map_err(Failure::invalid)?;
     if if_new && data_dir_check::has_server(&config)? {
         eprintln!("This machine is already a server.");
-        return Ok(());
+        return report("Unchanged", None, None);
     }
     seal_key::require_credential(&config)?;
     check_ports(&config)?;
@@ -83,7 +84,12 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
         address: config.server.peer_address(),
         urls: config.server.urls(),
     };
-    let membership = until_admitted(&applicant, &urls).await?;
+    let key = Some(identity.fingerprint().to_string());
+    let (registered, mut pending) = tokio::sync::mpsc::unbounded_channel();
+    let membership = tokio::select! {
+        membership = Box::pin(until_admitted(&applicant, &urls, no_wait.then_some(&registered))) => membership?,
+        server = pending.recv() => return report("Pending", server, key),
+    };
     let (marker, before) = (Marker::of(&membership), Marker::read(&marker::path(&config)));
     identity.store_membership_status(MembershipStatus::Member(membership))?;
     // The marker is replaced only at the first start, once there is a log whose loss it can detect.
@@ -95,6 +101,21 @@ pub async fn run(args: JoinServerArgs) -> anyhow::Result<()> {
         );
     }
     eprintln!("Next: {}", config.start_command());
+    report("Joined", Some(marker.server), key)
+}
+
+/// Prints the result of the command to standard output if `json` is set.
+fn print_outcome(json: bool, state: &str, server: Option<u64>, key_fingerprint: Option<String>) -> anyhow::Result<()> {
+    let document = serde_json::json!({
+        "apiVersion": "muster/v1",
+        "kind": "ServerJoin",
+        "state": state,
+        "server": server.map(|id| id.to_string()),
+        "keyFingerprint": key_fingerprint,
+    });
+    if json {
+        writeln!(std::io::stdout(), "{document:#}")?;
+    }
     Ok(())
 }
 
@@ -117,7 +138,12 @@ fn load_or_create_identity(config: &Config) -> anyhow::Result<(Identity, ServerP
 }
 
 /// Sends the join request to each server in turn until it is approved or permanently rejected.
-async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Result<crate::identity::Membership> {
+/// `registered` receives the server's ID when the request waits for approval.
+async fn until_admitted(
+    applicant: &Applicant<'_>,
+    urls: &[Uri],
+    registered: Option<&tokio::sync::mpsc::UnboundedSender<u64>>,
+) -> anyhow::Result<crate::identity::Membership> {
     let (mut last_printed, mut pause) = (String::new(), INITIAL_BACKOFF);
     let own = applicant.key.fingerprint().to_string();
     for url in urls.iter().cycle() {
@@ -125,6 +151,9 @@ async fn until_admitted(applicant: &Applicant<'_>, urls: &[Uri]) -> anyhow::Resu
         let mut pending = |seen: Pending| {
             was_pending = true;
             print_if_changed(&mut last_printed, pending_message(&seen, &own));
+            if let Some(registered) = registered.filter(|_| seen.fingerprint == own) {
+                let _ = registered.send(seen.server);
+            }
         };
         match applicant.request_join(url, &mut pending).await {
             Ok(membership) => return Ok(membership),

@@ -158,10 +158,10 @@ has_leader_except() { local name; name=$(leader) && [ "$name" != "$1" ]; } # SER
 status_code() { local code=0; muster status >/dev/null 2>&1 || code=$?; echo "$code"; }
 # Reads the output of `muster status -o json`, and prints its first problem as "CONDITION: TEXT", or else as "KIND: TEXT".
 first_problem() { jq -r '.verdict.problems[0] // empty | "\(.condition // .kind): \(.what)"'; }
-# Prints the conditions of a cluster, one per line: TYPE STATUS/REASON [NODE,…] MESSAGE. JSON omits the status Unknown.
+# Prints the conditions of a cluster, one per line: TYPE STATUS/REASON [NODE,…] MESSAGE.
 conditions() { # [CLUSTER]
   muster get clusters "${1:-lab}" -o json |
-    jq -r '.conditions[]? | "\(.type) \(.status // "Unknown")/\(.reason // "") [\(.nodes // [] | join(","))] \(.message // "")"'
+    jq -r '.conditions[]? | "\(.type) \(.status)/\(.reason) [\(.nodes | join(","))] \(.message)"'
 }
 condition() { conditions "${2:-}" | awk -v type="$1" '$1 == type { print $2 }'; } # TYPE [CLUSTER]: prints STATUS/REASON
 unhealthy_conditions() { conditions "${1:-}" | awk '$1 == "Drifted" || $2 !~ /^(True|NotApplicable)\//'; } # [CLUSTER]

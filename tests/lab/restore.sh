@@ -23,7 +23,7 @@ SECTIONS=(refusals quorum_lost again rejoined old_members all_destroyed site_los
 
 # Boots an empty machine, whose agent then waits for approval.
 empty_machine() { machine "$1"; cp "$WORK/line-without-token" "$WORK/line-$1"; agent "$1"; retry 60 pending_id "$1"; }
-pending_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and .from != null and (.facts | tostring | contains("\"" + $host + "\""))) | .id'; }
+pending_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and (.facts | tostring | contains("\"" + $host + "\""))) | .id'; }
 pending_ids() { local host; for host; do pending_id "$host"; done | paste -sd,; }
 destroy() { node down "$1"; }
 rotate_key_by_hand() { # NODE
@@ -166,7 +166,7 @@ test_site_lost() {
   empty_machine n7
   CONTROL_PLANE=n7
   check_succeeds "3: the cluster is restored" \
-    muster cluster restore lab --on "$(pending_id n7)" --powered-off "$(muster get nodes -o json | jq -r '[.items[] | select(.role == "control-plane" and .name != null).name] | join(",")')" --yes
+    muster cluster restore lab --on "$(pending_id n7)" --powered-off "$(muster get nodes -o json | jq -r '[.items[] | select(.role == "control-plane" and .name != "").name] | join(",")')" --yes
   forget_writes_since "$since"
   retry 120 pending_id n4
   check_succeeds "4: the worker is approved" muster node approve --returned --yes

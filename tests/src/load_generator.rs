@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_agent::client::connect_server;
-use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::AdminClient;
 use muster_proto::admin::v1::{CreateTokenRequest, ListTokensRequest, RenewTokenRequest};
 use muster_trust::{Anchor, client_config};
 use rustls::ClientConfig;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 
 use crate::raw::{self, Listener};
@@ -31,8 +30,6 @@ const CALL_WITHIN: Duration = Duration::from_secs(5);
 const CHANGE_WITHIN: Duration = Duration::from_secs(60);
 /// Delay before a retry.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
-/// Maximum response size. Listing the maximum number of tokens takes about 20 MiB.
-const MESSAGE_MAX: usize = 64 << 20;
 /// Lifetime of the created tokens, longer than any test run.
 const TTL_SECONDS: u64 = 86_400;
 
@@ -125,7 +122,7 @@ impl LoadGenerator {
         user.is_pinned = true;
         // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
         user.make_token(&self.shared).await?;
-        let listed = user.client().await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
+        let listed = user.client().await?.tokens().list_tokens(ListTokensRequest::default()).await?.into_inner();
         let stored: BTreeSet<String> = listed.items.into_iter().map(|token| token.id).collect();
         let lost: Vec<_> = expected.difference(&stored).collect();
         ensure!(lost.is_empty(), "{} of {} acknowledged tokens are lost: {lost:?}", lost.len(), expected.len());
@@ -156,7 +153,7 @@ struct User {
     at: usize,
     /// Whether retries go to the same server instead of the next one.
     is_pinned: bool,
-    client: Option<AdminServiceClient<Channel>>,
+    client: Option<AdminClient>,
 }
 
 impl User {
@@ -230,13 +227,13 @@ impl User {
         }
     }
 
-    async fn client(&mut self) -> Result<AdminServiceClient<Channel>> {
+    async fn client(&mut self) -> Result<AdminClient> {
         if let Some(client) = &self.client {
             return Ok(client.clone());
         }
         let url = format!("{}:{}", self.endpoints.addresses[self.at], Listener::Users.port()).parse()?;
         let channel = connect_server(&url, self.endpoints.tls.clone()).await.context("no connection")?;
-        let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
+        let client = AdminClient::new(channel);
         Ok(self.client.insert(client).clone())
     }
 }
@@ -250,10 +247,10 @@ enum Change {
 }
 
 impl Change {
-    async fn make(&self, mut client: AdminServiceClient<Channel>) -> Result<(), Status> {
+    async fn make(&self, client: AdminClient) -> Result<(), Status> {
         match self {
-            Self::Token(request) => client.create_token(CreateTokenRequest::clone(request)).await.map(drop),
-            Self::Renew(request) => client.renew_token(request.clone()).await.map(drop),
+            Self::Token(request) => client.tokens().create_token(CreateTokenRequest::clone(request)).await.map(drop),
+            Self::Renew(request) => client.tokens().renew_token(request.clone()).await.map(drop),
         }
     }
 }

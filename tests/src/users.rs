@@ -7,12 +7,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::AdminClient;
 use muster_proto::admin::v1::{CreateTokenRequest, ListTokensRequest};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tonic::Status;
-use tonic::transport::Channel;
 
 use crate::raw::{self, Listener};
 use crate::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, eventually_async};
@@ -54,7 +53,7 @@ impl Users {
     /// # Errors
     /// Fails if the request is not acknowledged. The token may still have been created.
     pub async fn create_one_token(&mut self, server: &Server) -> Result<String> {
-        let token = make_token(&mut connected(server).await?, &self.next).await?;
+        let token = make_token(&connected(server).await?, &self.next).await?;
         self.acknowledged.insert(token.clone());
         Ok(token)
     }
@@ -66,7 +65,7 @@ impl Users {
     /// Fails if the server acknowledges the request or is unreachable.
     pub async fn expect_rejection(&mut self, server: &Server) -> Result<(String, Status)> {
         let (id, request) = next_token(&self.next);
-        let response = connected(server).await?.create_token(request).await;
+        let response = connected(server).await?.tokens().create_token(request).await;
         let Err(status) = response else { bail!("{id} was acknowledged by a server that is cut off") };
         Ok((id, status))
     }
@@ -127,11 +126,11 @@ impl Users {
         let mut working = JoinSet::new();
         for &number in servers.iter().cycle().take(servers.len() * PER_SERVER) {
             let server = &fleet.servers[number];
-            let mut user =
+            let user =
                 connected(server).await.with_context(|| log_tail_context(server, number, "while clients connect"))?;
             let (next, acknowledge) = (self.next.clone(), acknowledge.clone());
             working.spawn(async move {
-                while let Ok(token) = make_token(&mut user, &next).await {
+                while let Ok(token) = make_token(&user, &next).await {
                     if acknowledge.send(token).is_err() {
                         return;
                     }
@@ -176,21 +175,21 @@ pub struct Work {
     acknowledged: mpsc::UnboundedReceiver<String>,
 }
 
-async fn connected(server: &Server) -> Result<AdminServiceClient<Channel>> {
+async fn connected(server: &Server) -> Result<AdminClient> {
     let channel = raw::connect(server, Listener::Users, Some(raw::user(server)?)).await?;
-    Ok(AdminServiceClient::new(channel))
+    Ok(AdminClient::new(channel))
 }
 
 /// Returns the IDs of the tokens that `server` lists.
 async fn listed(server: &Server) -> Result<BTreeSet<String>> {
-    let listed = connected(server).await?.list_tokens(ListTokensRequest::default()).await?.into_inner();
+    let listed = connected(server).await?.tokens().list_tokens(ListTokensRequest::default()).await?.into_inner();
     Ok(listed.items.into_iter().map(|token| token.id).collect())
 }
 
 /// Creates a token and returns its ID once it is acknowledged.
-async fn make_token(user: &mut AdminServiceClient<Channel>, next: &AtomicU64) -> Result<String> {
+async fn make_token(user: &AdminClient, next: &AtomicU64) -> Result<String> {
     let (id, request) = next_token(next);
-    tokio::time::timeout(CALL_WITHIN, user.create_token(request)).await??;
+    tokio::time::timeout(CALL_WITHIN, user.tokens().create_token(request)).await??;
     Ok(id)
 }
 

@@ -68,7 +68,7 @@ const BUFFERED_LINES_MAX: usize = 400;
 
 /// A message received from the server.
 pub(super) enum Incoming {
-    Instruction(proto::Instruction),
+    Instruction(Box<proto::Instruction>),
     Ack(u64),
     LogPosition(Vec<u8>),
     Welcome { node_urls: Vec<String>, enrolment_urls: Vec<String>, offset_ms: i64, root_pin: String },
@@ -96,7 +96,9 @@ impl ServerStream {
             }
             let message = self.stream.message().await?.ok_or(LinkError::Closed)?;
             match message.message {
-                Some(ServerPayload::Instruction(instruction)) => return Ok(Incoming::Instruction(instruction)),
+                Some(ServerPayload::Instruction(instruction)) => {
+                    return Ok(Incoming::Instruction(Box::new(instruction)));
+                }
                 Some(ServerPayload::Probe(probe)) => self.is_closed = !self.enqueue(AgentPayload::Probe(probe)),
                 Some(ServerPayload::Ack(ack)) => return Ok(Incoming::Ack(ack.sequence)),
                 Some(ServerPayload::LogPosition(position)) => return Ok(Incoming::LogPosition(position)),
@@ -375,7 +377,7 @@ pub(crate) async fn first_instruction(
             let mut link = attach(&server, Arc::clone(&config), hello.clone(), identity).await?;
             loop {
                 if let Incoming::Instruction(instruction) = link.next().await? {
-                    return Ok::<_, LinkError>(instruction);
+                    return Ok::<_, LinkError>(*instruction);
                 }
             }
         };

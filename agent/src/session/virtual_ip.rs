@@ -32,12 +32,9 @@ pub(super) struct VirtualIps {
 }
 
 impl Session {
-    /// Applies the virtual IPs in `json`, which the server has sent with `instruction`.
-    pub(super) fn update_virtual_ips(&mut self, json: &str, instruction: &Instruction) {
-        let instances = match serde_json::from_str(if json.is_empty() { "[]" } else { json }) {
-            Ok(instances) => instances,
-            Err(error) => return tracing::error!(%error, "ignoring an invalid virtual IP configuration"),
-        };
+    /// Applies the virtual IPs that the server has sent with `instruction`. `None` means invalid.
+    pub(super) fn update_virtual_ips(&mut self, instances: Option<Vec<Instance>>, instruction: &Instruction) {
+        let Some(instances) = instances else { return tracing::error!("ignoring an invalid virtual IP configuration") };
         let has = |kind| instruction.steps.iter().any(|step| step.kind == kind && !step.done);
         let is_starting = has(JobKind::Init) || has(JobKind::Restore);
         let desired = Some(Desired { instances, is_starting, is_stopping: has(JobKind::StopControlPlane) });

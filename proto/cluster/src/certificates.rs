@@ -1,5 +1,6 @@
 //! Expiry and renewal of control plane certificates. See docs/clusters/certificates.md.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::KeyAlgorithm;
@@ -53,9 +54,8 @@ impl CertificateValidity {
 }
 
 /// The key algorithm and validity period to use when renewing certificates. If a field is unset,
-/// the machine keeps its current value. The `renew-certificates` job receives these settings as
-/// JSON.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// the machine keeps its current value. It is the argument of `renew-certificates`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct RenewalSettings {
     /// The algorithm of the new keys.

@@ -45,6 +45,19 @@ impl Faults {
     }
 }
 
+/// Rejects integers that a `google.protobuf.Struct`, whose numbers are doubles, would round.
+fn check_integers(value: &Value) -> Result<(), String> {
+    const EXACT_MAX: u128 = 1 << 53;
+    match value {
+        Value::Array(items) => items.iter().try_for_each(check_integers),
+        Value::Object(fields) => fields.values().try_for_each(check_integers),
+        Value::Number(number) if number.as_i128().is_some_and(|it| it.unsigned_abs() > EXACT_MAX) => {
+            Err(format!("{number} is too large for the API: use at most {EXACT_MAX}"))
+        }
+        _ => Ok(()),
+    }
+}
+
 impl ClusterSpec {
     /// Returns the spec's validation errors, in cluster file order. Does not validate the
     /// Kubernetes version, the control plane endpoint, or anything that depends on the version.
@@ -65,12 +78,16 @@ impl ClusterSpec {
             faults.check("spec.kubernetes.packageRepository", repository.check());
         }
         self.check_virtual_ip(&mut faults);
+        for (name, fields) in self.kubeadm.trees() {
+            faults.check(&format!("spec.kubeadm.{name}"), check_integers(fields));
+        }
         let (mut pools, mut nodes, mut addresses) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         for (at, pool) in self.pools.iter().enumerate() {
             let field = format!("spec.pools[{at}]");
             faults.check(&format!("{field}.name"), check_label(&pool.name));
             faults.check_unique(&format!("{field}.name"), &pool.name, &mut pools, "pool");
             self.check_trust(pool, &field, &mut faults);
+            faults.check(&format!("{field}.kubelet"), check_integers(&pool.kubelet));
             if !matches!(pool.kubelet, Value::Null | Value::Object(_)) {
                 faults.add(&format!("{field}.kubelet"), "must be an object");
             }

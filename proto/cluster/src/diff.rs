@@ -1,4 +1,6 @@
 //! Human-readable diff of two cluster specs, shown before a spec is applied.
+//!
+//! Audit records store these lines, so their format is part of the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,11 +8,24 @@ use serde_json::Value;
 
 use crate::ClusterSpec;
 
+type FieldChange = (String, Option<(String, String)>);
+
+fn line((path, values): FieldChange) -> String {
+    values.map_or_else(|| format!("{path}: order changed"), |(old, new)| format!("{path}: {old} → {new}"))
+}
+
 impl ClusterSpec {
     /// Returns one line per difference, such as `spec.pools[worker].count: 3 → 5`. The result is
     /// empty only if the specs are equal.
     #[must_use]
     pub fn changes(&self, new: &Self) -> Vec<String> {
+        self.changed_fields(new).into_iter().map(line).collect()
+    }
+
+    /// Returns the path of each field that differs, with its old and new value. The values are `None` if
+    /// only the order of a list differs.
+    #[must_use]
+    pub fn changed_fields(&self, new: &Self) -> Vec<FieldChange> {
         let mut lines = Vec::new();
         compare("spec", Some(&self.to_json()), Some(&new.to_json()), &mut lines);
         lines
@@ -18,13 +33,13 @@ impl ClusterSpec {
 }
 
 /// Recursively compares the values at `path` and appends a line for each leaf that differs.
-fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec<String>) {
+fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec<FieldChange>) {
     if old == new {
         return;
     }
     let before = lines.len();
     let (Some(old_parts), Some(new_parts)) = (parts(old), parts(new)) else {
-        return lines.push(format!("{path}: {} → {}", text(old), text(new)));
+        return lines.push((path.to_owned(), Some((text(old), text(new)))));
     };
     let names: BTreeSet<&String> = old_parts.keys().chain(new_parts.keys()).collect();
     // The path already shows the field that identifies a list item.
@@ -39,7 +54,7 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
         compare(&at, old_parts.get(part).copied(), new_parts.get(part).copied(), lines);
     }
     if lines.len() == before {
-        lines.push(format!("{path}: order changed"));
+        lines.push((path.to_owned(), None));
     }
 }
 

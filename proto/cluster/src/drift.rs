@@ -1,6 +1,7 @@
 //! Cluster and machine settings that `kubeadm upgrade` reverts and that Muster then restores. See
 //! docs/concepts/drift-correction.md.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -23,7 +24,7 @@ pub const CA_LOST: &str = "CaLost";
 const STARTUP_TAINT_KEYWORDS: [&str; 4] = ["not-ready", "uninitialized", "startup", "readiness"];
 
 /// An add-on that kubeadm installs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Addon {
     /// kube-proxy.
     Proxy,
@@ -65,7 +66,7 @@ pub struct ClusterSettings {
 }
 
 /// The settings that drift correction enforces on one machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MachineSettings {
     /// The kubeadm patches directory on the machine. Empty if it joined without patches.

@@ -22,15 +22,6 @@ impl ClusterSpec {
             .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))
     }
 
-    /// Parses a spec from a server response. Unknown fields are ignored because the server may be
-    /// newer than this binary.
-    ///
-    /// # Errors
-    /// Fails if the JSON is invalid or a known field has an unknown value.
-    pub fn from_response(text: &str) -> Result<Self, Error> {
-        from_newer(text)
-    }
-
     /// Returns the JSON form in which the spec is sent and stored.
     #[must_use]
     pub fn to_json(&self) -> Value {
@@ -45,7 +36,15 @@ impl ClusterSpec {
 /// Fails if `text` is not JSON or a known field has the wrong type.
 pub fn from_newer<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     // Try the strict parser first: usually all fields are known, and it is much cheaper.
-    serde_json::from_str(text).or_else(|_| T::deserialize(Tolerant(serde_json::from_str(text)?)))
+    serde_json::from_str(text).or_else(|_| from_newer_value(serde_json::from_str(text)?))
+}
+
+/// Converts a value that a newer version may have written, as [`from_newer`] does for text.
+///
+/// # Errors
+/// Fails if a known field has the wrong type.
+pub fn from_newer_value<T: DeserializeOwned>(value: Value) -> Result<T, Error> {
+    T::deserialize(Tolerant(value))
 }
 
 /// A JSON deserializer that skips unknown fields, even for structs marked `deny_unknown_fields`.
@@ -167,12 +166,12 @@ mod tests {
     }
 
     #[test]
-    fn unknown_fields_in_server_response_are_ignored() {
+    fn unknown_fields_of_a_newer_version_are_ignored() {
         let mut newer = whole();
         newer["flavour"] = "new".into();
         newer["kubernetes"]["flavour"] = json!({ "deep": [1] });
         newer["pools"][0]["nodes"][0]["flavour"] = 3.into();
         assert!(ClusterSpec::from_json(&newer.to_string()).is_err());
-        assert_eq!(ClusterSpec::from_response(&newer.to_string()).unwrap().to_json(), whole());
+        assert_eq!(from_newer::<ClusterSpec>(&newer.to_string()).unwrap().to_json(), whole());
     }
 }

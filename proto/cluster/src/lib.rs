@@ -50,11 +50,13 @@ pub mod naming;
 pub mod release;
 pub mod requirements;
 pub mod restore;
+pub mod schema;
 pub mod selector;
 pub mod virtual_ip;
 
 use std::{collections::BTreeMap, net::IpAddr};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -69,7 +71,8 @@ pub use requirements::Requirements;
 pub use selector::Selector;
 
 /// The desired state of a cluster. The fields match those of the cluster file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+// The JSON Schema and spec.proto, with their descriptions, are generated from this type.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct ClusterSpec {
     /// The cluster name, a DNS-1123 label that is unique in the fleet. The cluster file sets it
@@ -98,18 +101,17 @@ pub struct ClusterSpec {
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_snapshots: Option<bool>,
     /// The maintenance windows, such as `Mon-Fri 22:00-04:00`, in which upgrades and automatic
-    /// reboots may start; see [`maintenance`]. If empty, they may start at any time.
+    /// reboots may start. If empty, they may start at any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
-    /// The paths of Kubernetes manifests, relative to the cluster file. This field is never
-    /// serialised. Specs are stored unencrypted, so the CLI sends the manifests to the server
-    /// separately.
+    /// The paths of Kubernetes manifests, relative to the cluster file.
+    // Specs are stored unencrypted, so the CLI sends the manifests to the server separately.
     #[serde(skip_serializing)]
     pub manifests: Option<Vec<String>>,
 }
 
 /// Cluster-wide Kubernetes settings.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct Kubernetes {
     /// The desired Kubernetes version, such as `v1.36.2`.
@@ -119,7 +121,7 @@ pub struct Kubernetes {
     /// node fails.
     #[serde(skip_serializing_if = "is_default")]
     pub endpoint: String,
-    /// An IPv4 or IPv6 address that one control plane node at a time holds; see [`virtual_ip`]. It
+    /// An IPv4 or IPv6 address that one control plane node at a time holds. It
     /// is the default host of `endpoint`. Empty if the cluster has none.
     #[serde(rename = "virtualIP", skip_serializing_if = "is_default")]
     pub virtual_ip: String,
@@ -146,7 +148,7 @@ pub struct Kubernetes {
 }
 
 /// A group of nodes with the same role and settings.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Pool {
     /// The pool name, a DNS-1123 label that is unique in the cluster.
@@ -174,7 +176,7 @@ pub struct Pool {
     /// The source of each Node's `providerID`.
     #[serde(rename = "providerID", default, skip_serializing_if = "is_default")]
     pub provider_id: Option<ProviderId>,
-    /// The name pattern for nodes not listed in `nodes`; see [`naming`]. If empty, names are
+    /// The name pattern for nodes not listed in `nodes`, such as `r{rack}-{serial}`. If empty, names are
     /// generated from the pool name and node ID.
     #[serde(default, skip_serializing_if = "is_default")]
     pub names: String,
@@ -192,12 +194,13 @@ pub struct Pool {
     /// The method by which nodes discover the cluster.
     #[serde(default, skip_serializing_if = "is_default")]
     pub discovery: Discovery,
-    /// Explicit opt-in to skipping CA verification. Required with [`Discovery::TokenUnsafe`].
+    /// Explicit opt-in to skipping CA verification. Required with `discovery: token-unsafe`.
     #[serde(rename = "unsafeSkipCAVerification", default, skip_serializing_if = "is_default")]
     pub unsafe_skip_ca_verification: bool,
     /// The maximum number of workers that may be unavailable at once: a number, or a percentage
     /// such as `10%`.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["integer", "string"]))]
     pub max_unavailable: Value,
     /// The automatic reboot policy for the pool's machines.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -211,11 +214,12 @@ pub struct Pool {
     /// `KubeletConfiguration` fields that override the cluster's on the pool's nodes: a JSON object
     /// or null.
     #[serde(default, skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
     pub kubelet: Value,
 }
 
 /// A node that is declared by name in the cluster file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NamedNode {
     /// The Kubernetes node name.
@@ -234,23 +238,28 @@ pub struct NamedNode {
 
 /// User-supplied fields that are merged into the generated kubeadm configuration. Each is a JSON
 /// object or null.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct KubeadmFields {
     /// Fields of `InitConfiguration`.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
     pub init: Value,
     /// Fields of `ClusterConfiguration`.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
     pub cluster: Value,
     /// Fields of `JoinConfiguration`.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
     pub join: Value,
     /// Fields of `KubeletConfiguration`, for the whole cluster.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
     pub kubelet: Value,
     /// Fields of `KubeProxyConfiguration`, for the whole cluster.
     #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
     pub proxy: Value,
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{Role, is_default};
@@ -15,7 +16,7 @@ pub const NOT_CHECKED: &str = "NotChecked";
 
 /// The cluster settings that a machine's preflight checks test against. An empty field means that
 /// the setting is unknown or imposes no requirement.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent settings")]
 pub struct Requirements {
@@ -98,7 +99,7 @@ pub struct Requirements {
 }
 
 /// The bootstrap stage of the cluster at the time a machine joins.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Stage {
     /// The cluster is not initialised and this machine may become its first control plane node, so

@@ -1,6 +1,7 @@
 //! The data that servers and agents exchange to restore a cluster from an etcd snapshot. See
 //! docs/clusters/restore-etcd.md.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The name of the etcd database in a snapshot archive.
@@ -29,7 +30,7 @@ pub struct SnapshotInfo {
 }
 
 /// The argument of the jobs `prepare-restore`, `stop-control-plane` and `restore`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RestoreTarget {
     /// The ID of the restore, in Unix milliseconds. It grows with each restore of the cluster, and
@@ -46,7 +47,7 @@ pub struct RestoreTarget {
 }
 
 /// The argument of the job `take-snapshot`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotJob {
     /// The snapshot's ID: the X25519 public key to which it is encrypted, in hexadecimal.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 use serde_json::Value;
 
@@ -21,7 +22,7 @@ const KEYS: &str = "uuid, mac, hostname, serial, asset, product, manufacturer, b
 ///
 /// If a pool's selector is empty, no machine is assigned to the pool automatically. A machine then
 /// needs a user's approval or the pool's token.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct Selector {
     /// SMBIOS UUID.
@@ -33,6 +34,7 @@ pub struct Selector {
     /// MAC addresses, at least one of which the machine must have. The cluster file may give a
     /// single string instead of a list.
     #[serde(rename = "mac", skip_serializing_if = "is_default", deserialize_with = "one_or_several")]
+    #[schemars(extend("type" = ["array", "string"]))]
     pub macs: Vec<String>,
     /// Host name.
     #[serde(skip_serializing_if = "is_default")]

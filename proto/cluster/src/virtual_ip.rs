@@ -6,6 +6,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ClusterSpec, check::Faults, is_default};
@@ -18,8 +19,9 @@ pub const PRIORITY_MAX: u8 = 250;
 const DEFAULT_API_PORT: u16 = 6443;
 
 /// The desired VRRP configuration of one virtual IP on one control plane node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(rename = "VirtualIp")]
 pub struct Instance {
     /// The virtual IP.
     pub address: IpAddr,
@@ -83,8 +85,9 @@ impl Status {
 }
 
 /// The input of the checks that a machine must pass before it may hold a virtual IP.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(rename = "VirtualIpRequirement")]
 pub struct Requirement {
     /// The virtual IP.
     pub address: IpAddr,

@@ -6,34 +6,48 @@ impl serde::Serialize for AddUserRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.role != 0 {
+        if true {
             len += 1;
         }
-        if !self.csr_der.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddUserRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if self.role != 0 {
+        if true {
             let v = UserRole::try_from(self.role)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
             struct_ser.serialize_field("role", &v)?;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("clusters", &self.clusters)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("ttlSeconds", ToString::to_string(&self.ttl_seconds).as_str())?;
         }
         struct_ser.end()
     }
@@ -51,6 +65,9 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
             "role",
             "csr_der",
             "csrDer",
+            "clusters",
+            "ttl_seconds",
+            "ttlSeconds",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -59,6 +76,8 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
             Name,
             Role,
             CsrDer,
+            Clusters,
+            TtlSeconds,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -84,6 +103,8 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
                             "name" => Ok(GeneratedField::Name),
                             "role" => Ok(GeneratedField::Role),
                             "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            "clusters" => Ok(GeneratedField::Clusters),
+                            "ttlSeconds" | "ttl_seconds" => Ok(GeneratedField::TtlSeconds),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -107,6 +128,8 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
                 let mut name__ = None;
                 let mut role__ = None;
                 let mut csr_der__ = None;
+                let mut clusters__ = None;
+                let mut ttl_seconds__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -135,6 +158,20 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
                                 Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::Clusters => {
+                            if clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusters"));
+                            }
+                            clusters__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::TtlSeconds => {
+                            if ttl_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ttlSeconds"));
+                            }
+                            ttl_seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(AddUserRequest {
@@ -142,6 +179,8 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
                     name: name__.unwrap_or_default(),
                     role: role__.unwrap_or_default(),
                     csr_der: csr_der__.unwrap_or_default(),
+                    clusters: clusters__.unwrap_or_default(),
+                    ttl_seconds: ttl_seconds__.unwrap_or_default(),
                 })
             }
         }
@@ -156,80 +195,86 @@ impl serde::Serialize for ApplyClusterRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.spec.is_some() {
+        if true {
             len += 1;
         }
-        if self.dry_run {
+        if true {
             len += 1;
         }
-        if !self.tokens.is_empty() {
+        if true {
             len += 1;
         }
-        if self.token_ttl_seconds != 0 {
+        if true {
             len += 1;
         }
-        if self.replace_tokens {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
-        if self.manifests.is_some() {
+        if true {
             len += 1;
         }
-        if self.already_applied {
+        if true {
             len += 1;
         }
-        if !self.files.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.releases.is_empty() {
+        if true {
             len += 1;
         }
-        if self.options.is_some() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyClusterRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         if let Some(v) = self.spec.as_ref() {
             struct_ser.serialize_field("spec", v)?;
         }
-        if self.dry_run {
+        if true {
             struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
-        if !self.tokens.is_empty() {
+        if true {
             struct_ser.serialize_field("tokens", &self.tokens)?;
         }
-        if self.token_ttl_seconds != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("tokenTtlSeconds", ToString::to_string(&self.token_ttl_seconds).as_str())?;
         }
-        if self.replace_tokens {
+        if true {
             struct_ser.serialize_field("replaceTokens", &self.replace_tokens)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         if let Some(v) = self.manifests.as_ref() {
             struct_ser.serialize_field("manifests", v)?;
         }
-        if self.already_applied {
+        if true {
             struct_ser.serialize_field("alreadyApplied", &self.already_applied)?;
         }
-        if !self.files.is_empty() {
+        if true {
             struct_ser.serialize_field("files", &self.files)?;
         }
-        if !self.releases.is_empty() {
+        if true {
             struct_ser.serialize_field("releases", &self.releases)?;
         }
         if let Some(v) = self.options.as_ref() {
             struct_ser.serialize_field("options", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("resourceVersion", &self.resource_version)?;
         }
         struct_ser.end()
     }
@@ -258,6 +303,8 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             "files",
             "releases",
             "options",
+            "resource_version",
+            "resourceVersion",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -274,6 +321,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             Files,
             Releases,
             Options,
+            ResourceVersion,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -307,6 +355,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             "files" => Ok(GeneratedField::Files),
                             "releases" => Ok(GeneratedField::Releases),
                             "options" => Ok(GeneratedField::Options),
+                            "resourceVersion" | "resource_version" => Ok(GeneratedField::ResourceVersion),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -338,6 +387,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                 let mut files__ = None;
                 let mut releases__ = None;
                 let mut options__ = None;
+                let mut resource_version__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -414,6 +464,12 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             }
                             options__ = map_.next_value()?;
                         }
+                        GeneratedField::ResourceVersion => {
+                            if resource_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("resourceVersion"));
+                            }
+                            resource_version__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ApplyClusterRequest {
@@ -429,6 +485,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                     files: files__.unwrap_or_default(),
                     releases: releases__.unwrap_or_default(),
                     options: options__,
+                    resource_version: resource_version__.unwrap_or_default(),
                 })
             }
         }
@@ -443,38 +500,38 @@ impl serde::Serialize for ApplyClusterResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.cluster.is_some() {
+        if true {
             len += 1;
         }
-        if !self.outcome.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.changes.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.notes.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.live_tokens.is_empty() {
+        if true {
             len += 1;
         }
-        if self.plan.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyClusterResponse", len)?;
         if let Some(v) = self.cluster.as_ref() {
             struct_ser.serialize_field("cluster", v)?;
         }
-        if !self.outcome.is_empty() {
+        if true {
             struct_ser.serialize_field("outcome", &self.outcome)?;
         }
-        if !self.changes.is_empty() {
+        if true {
             struct_ser.serialize_field("changes", &self.changes)?;
         }
-        if !self.notes.is_empty() {
+        if true {
             struct_ser.serialize_field("notes", &self.notes)?;
         }
-        if !self.live_tokens.is_empty() {
+        if true {
             struct_ser.serialize_field("liveTokens", &self.live_tokens)?;
         }
         if let Some(v) = self.plan.as_ref() {
@@ -622,73 +679,73 @@ impl serde::Serialize for ApproveNodeRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
-        if self.facts_revision != 0 {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.pool.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.replace {
+        if true {
             len += 1;
         }
-        if self.alongside {
+        if true {
             len += 1;
         }
-        if self.undo {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApproveNodeRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
-        if self.facts_revision != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("factsRevision", ToString::to_string(&self.facts_revision).as_str())?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.pool.is_empty() {
+        if true {
             struct_ser.serialize_field("pool", &self.pool)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if self.replace {
+        if true {
             struct_ser.serialize_field("replace", &self.replace)?;
         }
-        if self.alongside {
+        if true {
             struct_ser.serialize_field("alongside", &self.alongside)?;
         }
-        if self.undo {
+        if true {
             struct_ser.serialize_field("undo", &self.undo)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -890,11 +947,11 @@ impl serde::Serialize for ApproveNodesRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.approvals.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApproveNodesRequest", len)?;
-        if !self.approvals.is_empty() {
+        if true {
             struct_ser.serialize_field("approvals", &self.approvals)?;
         }
         struct_ser.end()
@@ -981,11 +1038,11 @@ impl serde::Serialize for ApproveNodesResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.approvals.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApproveNodesResponse", len)?;
-        if !self.approvals.is_empty() {
+        if true {
             struct_ser.serialize_field("approvals", &self.approvals)?;
         }
         struct_ser.end()
@@ -1072,17 +1129,17 @@ impl serde::Serialize for approve_nodes_response::Approval {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.node.is_some() {
+        if true {
             len += 1;
         }
-        if !self.refusal.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApproveNodesResponse.Approval", len)?;
         if let Some(v) = self.node.as_ref() {
             struct_ser.serialize_field("node", v)?;
         }
-        if !self.refusal.is_empty() {
+        if true {
             struct_ser.serialize_field("refusal", &self.refusal)?;
         }
         struct_ser.end()
@@ -1180,25 +1237,25 @@ impl serde::Serialize for ApproveServerRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server != 0 {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApproveServerRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if self.server != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("server", ToString::to_string(&self.server).as_str())?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
         struct_ser.end()
@@ -1311,11 +1368,11 @@ impl serde::Serialize for AuditLine {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.line.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AuditLine", len)?;
-        if !self.line.is_empty() {
+        if true {
             struct_ser.serialize_field("line", &self.line)?;
         }
         struct_ser.end()
@@ -1512,17 +1569,17 @@ impl serde::Serialize for BootFile {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.sha256.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.BootFile", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.sha256.is_empty() {
+        if true {
             struct_ser.serialize_field("sha256", &self.sha256)?;
         }
         struct_ser.end()
@@ -1620,17 +1677,17 @@ impl serde::Serialize for BootRelease {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.files.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.BootRelease", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.files.is_empty() {
+        if true {
             struct_ser.serialize_field("files", &self.files)?;
         }
         struct_ser.end()
@@ -1728,43 +1785,43 @@ impl serde::Serialize for CaStatus {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.pin.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.previous_pin.is_empty() {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
-        if !self.servers_behind.is_empty() {
+        if true {
             len += 1;
         }
-        if self.nodes_behind != 0 {
+        if true {
             len += 1;
         }
-        if !self.node_names.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CaStatus", len)?;
-        if !self.pin.is_empty() {
+        if true {
             struct_ser.serialize_field("pin", &self.pin)?;
         }
-        if !self.previous_pin.is_empty() {
+        if true {
             struct_ser.serialize_field("previousPin", &self.previous_pin)?;
         }
         if let Some(v) = self.since.as_ref() {
             struct_ser.serialize_field("since", v)?;
         }
-        if !self.servers_behind.is_empty() {
+        if true {
             struct_ser.serialize_field("serversBehind", &self.servers_behind.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         }
-        if self.nodes_behind != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("nodesBehind", ToString::to_string(&self.nodes_behind).as_str())?;
         }
-        if !self.node_names.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeNames", &self.node_names)?;
         }
         struct_ser.end()
@@ -1915,17 +1972,17 @@ impl serde::Serialize for CancelJobRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.job.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CancelJobRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.job.is_empty() {
+        if true {
             struct_ser.serialize_field("job", &self.job)?;
         }
         struct_ser.end()
@@ -2024,14 +2081,14 @@ impl serde::Serialize for CertificateExpiry {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.not_after.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CertificateExpiry", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
         if let Some(v) = self.not_after.as_ref() {
@@ -2133,178 +2190,181 @@ impl serde::Serialize for Cluster {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.spec.is_some() {
+        if true {
             len += 1;
         }
-        if self.revision != 0 {
+        if true {
             len += 1;
         }
-        if !self.origin.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.ca_pins.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.ca_certificate_pem.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.certificates.is_empty() {
+        if true {
             len += 1;
         }
-        if self.created.is_some() {
+        if true {
             len += 1;
         }
-        if !self.conditions.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.api_server_versions.is_empty() {
+        if true {
             len += 1;
         }
-        if self.initialised {
+        if true {
             len += 1;
         }
-        if self.control_planes_disconnected != 0 {
+        if true {
             len += 1;
         }
-        if self.workers_disconnected != 0 {
+        if true {
             len += 1;
         }
-        if self.control_planes_ready != 0 {
+        if true {
             len += 1;
         }
-        if self.control_planes_desired != 0 {
+        if true {
             len += 1;
         }
-        if self.workers_ready != 0 {
+        if true {
             len += 1;
         }
-        if self.workers_desired != 0 {
+        if true {
             len += 1;
         }
-        if !self.warnings.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster_info.is_empty() {
+        if true {
             len += 1;
         }
-        if self.credentials.is_some() {
+        if true {
             len += 1;
         }
-        if !self.workers_only.is_empty() {
+        if true {
             len += 1;
         }
-        if self.etcd.is_some() {
+        if true {
             len += 1;
         }
-        if self.needs_muster_for_renewals {
+        if true {
             len += 1;
         }
-        if self.renewals_restored {
+        if true {
             len += 1;
         }
-        if self.spec_with_local_changes.is_some() {
+        if true {
             len += 1;
         }
-        if self.manifests.is_some() {
+        if true {
             len += 1;
         }
-        if self.issues_certificates {
+        if true {
             len += 1;
         }
-        if !self.control_plane_certificates.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.running_version.is_empty() {
+        if true {
             len += 1;
         }
-        if self.snapshots.is_some() {
+        if true {
             len += 1;
         }
-        if self.maintenance.is_some() {
+        if true {
             len += 1;
         }
-        if self.configuration.is_some() {
+        if true {
             len += 1;
         }
-        if self.restore.is_some() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cluster", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
         if let Some(v) = self.spec.as_ref() {
             struct_ser.serialize_field("spec", v)?;
         }
-        if self.revision != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
         }
-        if !self.origin.is_empty() {
+        if true {
             struct_ser.serialize_field("origin", &self.origin)?;
         }
-        if !self.ca_pins.is_empty() {
+        if true {
             struct_ser.serialize_field("caPins", &self.ca_pins)?;
         }
-        if !self.ca_certificate_pem.is_empty() {
+        if true {
             struct_ser.serialize_field("caCertificatePem", &self.ca_certificate_pem)?;
         }
-        if !self.certificates.is_empty() {
+        if true {
             struct_ser.serialize_field("certificates", &self.certificates)?;
         }
         if let Some(v) = self.created.as_ref() {
             struct_ser.serialize_field("created", v)?;
         }
-        if !self.conditions.is_empty() {
+        if true {
             struct_ser.serialize_field("conditions", &self.conditions)?;
         }
-        if !self.api_server_versions.is_empty() {
+        if true {
             struct_ser.serialize_field("apiServerVersions", &self.api_server_versions)?;
         }
-        if self.initialised {
+        if true {
             struct_ser.serialize_field("initialised", &self.initialised)?;
         }
-        if self.control_planes_disconnected != 0 {
+        if true {
             struct_ser.serialize_field("controlPlanesDisconnected", &self.control_planes_disconnected)?;
         }
-        if self.workers_disconnected != 0 {
+        if true {
             struct_ser.serialize_field("workersDisconnected", &self.workers_disconnected)?;
         }
-        if self.control_planes_ready != 0 {
+        if true {
             struct_ser.serialize_field("controlPlanesReady", &self.control_planes_ready)?;
         }
-        if self.control_planes_desired != 0 {
+        if true {
             struct_ser.serialize_field("controlPlanesDesired", &self.control_planes_desired)?;
         }
-        if self.workers_ready != 0 {
+        if true {
             struct_ser.serialize_field("workersReady", &self.workers_ready)?;
         }
-        if self.workers_desired != 0 {
+        if true {
             struct_ser.serialize_field("workersDesired", &self.workers_desired)?;
         }
-        if !self.warnings.is_empty() {
+        if true {
             struct_ser.serialize_field("warnings", &self.warnings)?;
         }
-        if !self.cluster_info.is_empty() {
+        if true {
             struct_ser.serialize_field("clusterInfo", &self.cluster_info)?;
         }
         if let Some(v) = self.credentials.as_ref() {
             struct_ser.serialize_field("credentials", v)?;
         }
-        if !self.workers_only.is_empty() {
+        if true {
             struct_ser.serialize_field("workersOnly", &self.workers_only)?;
         }
         if let Some(v) = self.etcd.as_ref() {
             struct_ser.serialize_field("etcd", v)?;
         }
-        if self.needs_muster_for_renewals {
+        if true {
             struct_ser.serialize_field("needsMusterForRenewals", &self.needs_muster_for_renewals)?;
         }
-        if self.renewals_restored {
+        if true {
             struct_ser.serialize_field("renewalsRestored", &self.renewals_restored)?;
         }
         if let Some(v) = self.spec_with_local_changes.as_ref() {
@@ -2313,13 +2373,13 @@ impl serde::Serialize for Cluster {
         if let Some(v) = self.manifests.as_ref() {
             struct_ser.serialize_field("manifests", v)?;
         }
-        if self.issues_certificates {
+        if true {
             struct_ser.serialize_field("issuesCertificates", &self.issues_certificates)?;
         }
-        if !self.control_plane_certificates.is_empty() {
+        if true {
             struct_ser.serialize_field("controlPlaneCertificates", &self.control_plane_certificates)?;
         }
-        if !self.running_version.is_empty() {
+        if true {
             struct_ser.serialize_field("runningVersion", &self.running_version)?;
         }
         if let Some(v) = self.snapshots.as_ref() {
@@ -2333,6 +2393,9 @@ impl serde::Serialize for Cluster {
         }
         if let Some(v) = self.restore.as_ref() {
             struct_ser.serialize_field("restore", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("resourceVersion", &self.resource_version)?;
         }
         struct_ser.end()
     }
@@ -2394,6 +2457,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "maintenance",
             "configuration",
             "restore",
+            "resource_version",
+            "resourceVersion",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2431,6 +2496,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Maintenance,
             Configuration,
             Restore,
+            ResourceVersion,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2485,6 +2551,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "maintenance" => Ok(GeneratedField::Maintenance),
                             "configuration" => Ok(GeneratedField::Configuration),
                             "restore" => Ok(GeneratedField::Restore),
+                            "resourceVersion" | "resource_version" => Ok(GeneratedField::ResourceVersion),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2537,6 +2604,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut maintenance__ = None;
                 let mut configuration__ = None;
                 let mut restore__ = None;
+                let mut resource_version__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -2753,6 +2821,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             restore__ = map_.next_value()?;
                         }
+                        GeneratedField::ResourceVersion => {
+                            if resource_version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("resourceVersion"));
+                            }
+                            resource_version__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Cluster {
@@ -2789,6 +2863,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     maintenance: maintenance__,
                     configuration: configuration__,
                     restore: restore__,
+                    resource_version: resource_version__.unwrap_or_default(),
                 })
             }
         }
@@ -2803,29 +2878,29 @@ impl serde::Serialize for ClusterCertificate {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.certificate_pem.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server_time.is_some() {
+        if true {
             len += 1;
         }
-        if self.not_after.is_some() {
+        if true {
             len += 1;
         }
-        if !self.user.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.group.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster_role.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.bindings_problem.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterCertificate", len)?;
-        if !self.certificate_pem.is_empty() {
+        if true {
             struct_ser.serialize_field("certificatePem", &self.certificate_pem)?;
         }
         if let Some(v) = self.server_time.as_ref() {
@@ -2834,16 +2909,16 @@ impl serde::Serialize for ClusterCertificate {
         if let Some(v) = self.not_after.as_ref() {
             struct_ser.serialize_field("notAfter", v)?;
         }
-        if !self.user.is_empty() {
+        if true {
             struct_ser.serialize_field("user", &self.user)?;
         }
-        if !self.group.is_empty() {
+        if true {
             struct_ser.serialize_field("group", &self.group)?;
         }
-        if !self.cluster_role.is_empty() {
+        if true {
             struct_ser.serialize_field("clusterRole", &self.cluster_role)?;
         }
-        if !self.bindings_problem.is_empty() {
+        if true {
             struct_ser.serialize_field("bindingsProblem", &self.bindings_problem)?;
         }
         struct_ser.end()
@@ -3001,45 +3076,45 @@ impl serde::Serialize for ClusterConfiguration {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if self.published_generation != 0 {
+        if true {
             len += 1;
         }
-        if !self.drift.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.keep.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.endpoint.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.former_endpoints.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterConfiguration", len)?;
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if self.published_generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("publishedGeneration", ToString::to_string(&self.published_generation).as_str())?;
         }
-        if !self.drift.is_empty() {
+        if true {
             struct_ser.serialize_field("drift", &self.drift)?;
         }
-        if !self.keep.is_empty() {
+        if true {
             struct_ser.serialize_field("keep", &self.keep)?;
         }
-        if !self.endpoint.is_empty() {
+        if true {
             struct_ser.serialize_field("endpoint", &self.endpoint)?;
         }
-        if !self.former_endpoints.is_empty() {
+        if true {
             struct_ser.serialize_field("formerEndpoints", &self.former_endpoints)?;
         }
         struct_ser.end()
@@ -3187,20 +3262,20 @@ impl serde::Serialize for ClusterCredentials {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.server.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.user.is_empty() {
+        if true {
             len += 1;
         }
-        if self.not_after.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterCredentials", len)?;
-        if !self.server.is_empty() {
+        if true {
             struct_ser.serialize_field("server", &self.server)?;
         }
-        if !self.user.is_empty() {
+        if true {
             struct_ser.serialize_field("user", &self.user)?;
         }
         if let Some(v) = self.not_after.as_ref() {
@@ -3313,12 +3388,18 @@ impl serde::Serialize for ClusterList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -3331,11 +3412,14 @@ impl<'de> serde::Deserialize<'de> for ClusterList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3358,6 +3442,7 @@ impl<'de> serde::Deserialize<'de> for ClusterList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3378,6 +3463,7 @@ impl<'de> serde::Deserialize<'de> for ClusterList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -3386,10 +3472,17 @@ impl<'de> serde::Deserialize<'de> for ClusterList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -3404,47 +3497,47 @@ impl serde::Serialize for ClusterLock {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.holder.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.holder_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
-        if !self.waiting.is_empty() {
+        if true {
             len += 1;
         }
-        if self.grants != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterLock", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if !self.holder.is_empty() {
+        if true {
             struct_ser.serialize_field("holder", &self.holder)?;
         }
-        if !self.holder_name.is_empty() {
+        if true {
             struct_ser.serialize_field("holderName", &self.holder_name)?;
         }
         if let Some(v) = self.since.as_ref() {
             struct_ser.serialize_field("since", v)?;
         }
-        if !self.waiting.is_empty() {
+        if true {
             struct_ser.serialize_field("waiting", &self.waiting)?;
         }
-        if self.grants != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("grants", ToString::to_string(&self.grants).as_str())?;
@@ -3602,53 +3695,53 @@ impl serde::Serialize for ClusterMaintenance {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.paused {
+        if true {
             len += 1;
         }
-        if self.rollout.is_some() {
+        if true {
             len += 1;
         }
-        if !self.waits.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.stopped.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.next.is_empty() {
+        if true {
             len += 1;
         }
-        if self.cordoned != 0 {
+        if true {
             len += 1;
         }
-        if self.moved.is_some() {
+        if true {
             len += 1;
         }
-        if !self.safety_pauses.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
-        if self.paused {
+        if true {
             struct_ser.serialize_field("paused", &self.paused)?;
         }
         if let Some(v) = self.rollout.as_ref() {
             struct_ser.serialize_field("rollout", v)?;
         }
-        if !self.waits.is_empty() {
+        if true {
             struct_ser.serialize_field("waits", &self.waits)?;
         }
-        if !self.stopped.is_empty() {
+        if true {
             struct_ser.serialize_field("stopped", &self.stopped)?;
         }
-        if !self.next.is_empty() {
+        if true {
             struct_ser.serialize_field("next", &self.next)?;
         }
-        if self.cordoned != 0 {
+        if true {
             struct_ser.serialize_field("cordoned", &self.cordoned)?;
         }
         if let Some(v) = self.moved.as_ref() {
             struct_ser.serialize_field("moved", v)?;
         }
-        if !self.safety_pauses.is_empty() {
+        if true {
             struct_ser.serialize_field("safetyPauses", &self.safety_pauses)?;
         }
         struct_ser.end()
@@ -3815,42 +3908,42 @@ impl serde::Serialize for ClusterRestore {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.id != 0 {
+        if true {
             len += 1;
         }
-        if self.snapshot != 0 {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.stage != 0 {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.blocked {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterRestore", len)?;
-        if self.id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
         }
-        if self.snapshot != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("snapshot", ToString::to_string(&self.snapshot).as_str())?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if self.stage != 0 {
+        if true {
             let v = cluster_restore::Stage::try_from(self.stage)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.stage)))?;
             struct_ser.serialize_field("stage", &v)?;
@@ -3858,10 +3951,10 @@ impl serde::Serialize for ClusterRestore {
         if let Some(v) = self.since.as_ref() {
             struct_ser.serialize_field("since", v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if self.blocked {
+        if true {
             struct_ser.serialize_field("blocked", &self.blocked)?;
         }
         struct_ser.end()
@@ -4102,43 +4195,43 @@ impl serde::Serialize for Condition {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.r#type.is_empty() {
+        if true {
             len += 1;
         }
-        if self.status != 0 {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.last_transition_time.is_some() {
+        if true {
             len += 1;
         }
-        if !self.nodes.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Condition", len)?;
-        if !self.r#type.is_empty() {
+        if true {
             struct_ser.serialize_field("type", &self.r#type)?;
         }
-        if self.status != 0 {
+        if true {
             let v = condition::Status::try_from(self.status)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.status)))?;
             struct_ser.serialize_field("status", &v)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
         if let Some(v) = self.last_transition_time.as_ref() {
             struct_ser.serialize_field("lastTransitionTime", v)?;
         }
-        if !self.nodes.is_empty() {
+        if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
         struct_ser.end()
@@ -4358,41 +4451,41 @@ impl serde::Serialize for ControlPlaneCertificates {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.first.is_some() {
+        if true {
             len += 1;
         }
-        if self.due.is_some() {
+        if true {
             len += 1;
         }
-        if self.renewal != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.next.is_empty() {
+        if true {
             len += 1;
         }
-        if self.first_external.is_some() {
+        if true {
             len += 1;
         }
-        if self.external_due.is_some() {
+        if true {
             len += 1;
         }
-        if !self.cas.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ControlPlaneCertificates", len)?;
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
         if let Some(v) = self.first.as_ref() {
@@ -4401,15 +4494,15 @@ impl serde::Serialize for ControlPlaneCertificates {
         if let Some(v) = self.due.as_ref() {
             struct_ser.serialize_field("due", v)?;
         }
-        if self.renewal != 0 {
+        if true {
             let v = control_plane_certificates::Renewal::try_from(self.renewal)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.renewal)))?;
             struct_ser.serialize_field("renewal", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if !self.next.is_empty() {
+        if true {
             struct_ser.serialize_field("next", &self.next)?;
         }
         if let Some(v) = self.first_external.as_ref() {
@@ -4418,7 +4511,7 @@ impl serde::Serialize for ControlPlaneCertificates {
         if let Some(v) = self.external_due.as_ref() {
             struct_ser.serialize_field("externalDue", v)?;
         }
-        if !self.cas.is_empty() {
+        if true {
             struct_ser.serialize_field("cas", &self.cas)?;
         }
         struct_ser.end()
@@ -4690,17 +4783,17 @@ impl serde::Serialize for CreateClusterRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.spec.is_some() {
+        if true {
             len += 1;
         }
-        if self.manifests.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CreateClusterRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         if let Some(v) = self.spec.as_ref() {
@@ -4887,43 +4980,43 @@ impl serde::Serialize for CreateJoinCommandRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.discovery.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CreateJoinCommandRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ttlSeconds", ToString::to_string(&self.ttl_seconds).as_str())?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if !self.discovery.is_empty() {
+        if true {
             struct_ser.serialize_field("discovery", &self.discovery)?;
         }
         struct_ser.end()
@@ -5070,31 +5163,31 @@ impl serde::Serialize for CreateServerTokenRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_sha256.is_empty() {
+        if true {
             len += 1;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CreateServerTokenRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.key_sha256.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("keySha256", pbjson::private::base64::encode(&self.key_sha256).as_str())?;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ttlSeconds", ToString::to_string(&self.ttl_seconds).as_str())?;
@@ -5223,63 +5316,63 @@ impl serde::Serialize for CreateTokenRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_sha256.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.pool.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             len += 1;
         }
-        if self.uses != 0 {
+        if true {
             len += 1;
         }
-        if !self.selector.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CreateTokenRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.key_sha256.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("keySha256", pbjson::private::base64::encode(&self.key_sha256).as_str())?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.pool.is_empty() {
+        if true {
             struct_ser.serialize_field("pool", &self.pool)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ttlSeconds", ToString::to_string(&self.ttl_seconds).as_str())?;
         }
-        if self.uses != 0 {
+        if true {
             struct_ser.serialize_field("uses", &self.uses)?;
         }
-        if !self.selector.is_empty() {
+        if true {
             struct_ser.serialize_field("selector", &self.selector)?;
         }
         struct_ser.end()
@@ -5464,50 +5557,50 @@ impl serde::Serialize for CsrRecord {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.uid.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.digest.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.bootstrap_token_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.approved {
+        if true {
             len += 1;
         }
-        if self.at.is_some() {
+        if true {
             len += 1;
         }
-        if self.held {
+        if true {
             len += 1;
         }
-        if self.held_until.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CsrRecord", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.uid.is_empty() {
+        if true {
             struct_ser.serialize_field("uid", &self.uid)?;
         }
-        if !self.digest.is_empty() {
+        if true {
             struct_ser.serialize_field("digest", &self.digest)?;
         }
-        if !self.bootstrap_token_id.is_empty() {
+        if true {
             struct_ser.serialize_field("bootstrapTokenId", &self.bootstrap_token_id)?;
         }
-        if self.approved {
+        if true {
             struct_ser.serialize_field("approved", &self.approved)?;
         }
         if let Some(v) = self.at.as_ref() {
             struct_ser.serialize_field("at", v)?;
         }
-        if self.held {
+        if true {
             struct_ser.serialize_field("held", &self.held)?;
         }
         if let Some(v) = self.held_until.as_ref() {
@@ -5676,14 +5769,14 @@ impl serde::Serialize for DashboardLink {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.url.is_empty() {
+        if true {
             len += 1;
         }
-        if self.expires.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DashboardLink", len)?;
-        if !self.url.is_empty() {
+        if true {
             struct_ser.serialize_field("url", &self.url)?;
         }
         if let Some(v) = self.expires.as_ref() {
@@ -5784,25 +5877,25 @@ impl serde::Serialize for DataKey {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.number != 0 {
+        if true {
             len += 1;
         }
-        if self.secrets != 0 {
+        if true {
             len += 1;
         }
-        if !self.servers.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DataKey", len)?;
-        if self.number != 0 {
+        if true {
             struct_ser.serialize_field("number", &self.number)?;
         }
-        if self.secrets != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("secrets", ToString::to_string(&self.secrets).as_str())?;
         }
-        if !self.servers.is_empty() {
+        if true {
             struct_ser.serialize_field("servers", &self.servers.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         }
         struct_ser.end()
@@ -5918,29 +6011,29 @@ impl serde::Serialize for DeleteClusterRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DeleteClusterRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -6061,14 +6154,14 @@ impl serde::Serialize for Disconnection {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.how != 0 {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Disconnection", len)?;
-        if self.how != 0 {
+        if true {
             let v = disconnection::Cause::try_from(self.how)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.how)))?;
             struct_ser.serialize_field("how", &v)?;
@@ -6248,28 +6341,28 @@ impl serde::Serialize for DrainOptions {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.skip.is_some() {
+        if true {
             len += 1;
         }
-        if self.force.is_some() {
+        if true {
             len += 1;
         }
-        if self.disable_eviction.is_some() {
+        if true {
             len += 1;
         }
-        if self.delete_emptydir_data.is_some() {
+        if true {
             len += 1;
         }
-        if self.grace_period_seconds.is_some() {
+        if true {
             len += 1;
         }
-        if self.timeout_seconds.is_some() {
+        if true {
             len += 1;
         }
-        if self.skip_wait_for_delete_timeout_seconds.is_some() {
+        if true {
             len += 1;
         }
-        if self.pod_selector.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DrainOptions", len)?;
@@ -6470,26 +6563,26 @@ impl serde::Serialize for Etcd {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.members.is_empty() {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
-        if !self.problem.is_empty() {
+        if true {
             len += 1;
         }
-        if self.problem_since.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Etcd", len)?;
-        if !self.members.is_empty() {
+        if true {
             struct_ser.serialize_field("members", &self.members)?;
         }
         if let Some(v) = self.since.as_ref() {
             struct_ser.serialize_field("since", v)?;
         }
-        if !self.problem.is_empty() {
+        if true {
             struct_ser.serialize_field("problem", &self.problem)?;
         }
         if let Some(v) = self.problem_since.as_ref() {
@@ -6613,53 +6706,53 @@ impl serde::Serialize for EtcdMember {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.peer_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if self.started {
+        if true {
             len += 1;
         }
-        if self.healthy {
+        if true {
             len += 1;
         }
-        if self.removing {
+        if true {
             len += 1;
         }
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdMember", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.peer_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("peerUrls", &self.peer_urls)?;
         }
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if self.started {
+        if true {
             struct_ser.serialize_field("started", &self.started)?;
         }
-        if self.healthy {
+        if true {
             struct_ser.serialize_field("healthy", &self.healthy)?;
         }
-        if self.removing {
+        if true {
             struct_ser.serialize_field("removing", &self.removing)?;
         }
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
         struct_ser.end()
@@ -6824,44 +6917,44 @@ impl serde::Serialize for EtcdSnapshot {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.number != 0 {
+        if true {
             len += 1;
         }
-        if self.taken.is_some() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.revision != 0 {
+        if true {
             len += 1;
         }
-        if self.bytes != 0 {
+        if true {
             len += 1;
         }
-        if !self.servers.is_empty() {
+        if true {
             len += 1;
         }
-        if self.simulated {
+        if true {
             len += 1;
         }
-        if !self.kubernetes_version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.etcd_version.is_empty() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if self.without_quorum {
+        if true {
             len += 1;
         }
-        if !self.stale_pki.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdSnapshot", len)?;
-        if self.number != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("number", ToString::to_string(&self.number).as_str())?;
@@ -6869,40 +6962,40 @@ impl serde::Serialize for EtcdSnapshot {
         if let Some(v) = self.taken.as_ref() {
             struct_ser.serialize_field("taken", v)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if self.revision != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
         }
-        if self.bytes != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("bytes", ToString::to_string(&self.bytes).as_str())?;
         }
-        if !self.servers.is_empty() {
+        if true {
             struct_ser.serialize_field("servers", &self.servers.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         }
-        if self.simulated {
+        if true {
             struct_ser.serialize_field("simulated", &self.simulated)?;
         }
-        if !self.kubernetes_version.is_empty() {
+        if true {
             struct_ser.serialize_field("kubernetesVersion", &self.kubernetes_version)?;
         }
-        if !self.etcd_version.is_empty() {
+        if true {
             struct_ser.serialize_field("etcdVersion", &self.etcd_version)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if self.without_quorum {
+        if true {
             struct_ser.serialize_field("withoutQuorum", &self.without_quorum)?;
         }
-        if !self.stale_pki.is_empty() {
+        if true {
             struct_ser.serialize_field("stalePki", &self.stale_pki)?;
         }
         struct_ser.end()
@@ -7126,14 +7219,14 @@ impl serde::Serialize for EtcdSnapshotPart {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.data.is_empty() {
+        if true {
             len += 1;
         }
-        if self.whole.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdSnapshotPart", len)?;
-        if !self.data.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("data", pbjson::private::base64::encode(&self.data).as_str())?;
@@ -7238,23 +7331,23 @@ impl serde::Serialize for EtcdSnapshots {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
             len += 1;
         }
-        if self.pending_since.is_some() {
+        if true {
             len += 1;
         }
-        if !self.problem.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdSnapshots", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
         }
         if let Some(v) = self.pending_since.as_ref() {
             struct_ser.serialize_field("pendingSince", v)?;
         }
-        if !self.problem.is_empty() {
+        if true {
             struct_ser.serialize_field("problem", &self.problem)?;
         }
         struct_ser.end()
@@ -7364,38 +7457,38 @@ impl serde::Serialize for Event {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.sequence != 0 {
+        if true {
             len += 1;
         }
-        if self.at.is_some() {
+        if true {
             len += 1;
         }
-        if self.r#type != 0 {
+        if true {
             len += 1;
         }
-        if self.reason != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server_id != 0 {
+        if true {
             len += 1;
         }
-        if !self.user_reason.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Event", len)?;
-        if self.sequence != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("sequence", ToString::to_string(&self.sequence).as_str())?;
@@ -7403,34 +7496,34 @@ impl serde::Serialize for Event {
         if let Some(v) = self.at.as_ref() {
             struct_ser.serialize_field("at", v)?;
         }
-        if self.r#type != 0 {
+        if true {
             let v = event::Type::try_from(self.r#type)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.r#type)))?;
             struct_ser.serialize_field("type", &v)?;
         }
-        if self.reason != 0 {
+        if true {
             let v = event::Reason::try_from(self.reason)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.reason)))?;
             struct_ser.serialize_field("reason", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.node_id.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeId", &self.node_id)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if self.server_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
-        if !self.user_reason.is_empty() {
+        if true {
             struct_ser.serialize_field("userReason", &self.user_reason)?;
         }
         struct_ser.end()
@@ -8069,12 +8162,18 @@ impl serde::Serialize for EventList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EventList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -8087,11 +8186,14 @@ impl<'de> serde::Deserialize<'de> for EventList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -8114,6 +8216,7 @@ impl<'de> serde::Deserialize<'de> for EventList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -8134,6 +8237,7 @@ impl<'de> serde::Deserialize<'de> for EventList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -8142,10 +8246,17 @@ impl<'de> serde::Deserialize<'de> for EventList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(EventList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -8160,7 +8271,7 @@ impl serde::Serialize for ExportAuditRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ExportAuditRequest", len)?;
@@ -8251,17 +8362,17 @@ impl serde::Serialize for ExportEtcdSnapshotRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.number != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ExportEtcdSnapshotRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if self.number != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("number", ToString::to_string(&self.number).as_str())?;
@@ -8363,17 +8474,17 @@ impl serde::Serialize for FinishCaRotationRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FinishCaRotationRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -8472,11 +8583,11 @@ impl serde::Serialize for FinishServerUpgradeRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FinishServerUpgradeRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
@@ -8564,17 +8675,17 @@ impl serde::Serialize for FollowLogsRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if self.no_follow {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FollowLogsRequest", len)?;
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if self.no_follow {
+        if true {
             struct_ser.serialize_field("noFollow", &self.no_follow)?;
         }
         struct_ser.end()
@@ -8663,6 +8774,114 @@ impl<'de> serde::Deserialize<'de> for FollowLogsRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.FollowLogsRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for GeneratedToken {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.GeneratedToken", len)?;
+        if let Some(v) = self.token.as_ref() {
+            struct_ser.serialize_field("token", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("secret", &self.secret)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for GeneratedToken {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "token",
+            "secret",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Token,
+            Secret,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "token" => Ok(GeneratedField::Token),
+                            "secret" => Ok(GeneratedField::Secret),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = GeneratedToken;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.GeneratedToken")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<GeneratedToken, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut token__ = None;
+                let mut secret__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Token => {
+                            if token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("token"));
+                            }
+                            token__ = map_.next_value()?;
+                        }
+                        GeneratedField::Secret => {
+                            if secret__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("secret"));
+                            }
+                            secret__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(GeneratedToken {
+                    token: token__,
+                    secret: secret__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.GeneratedToken", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for GetCaStatusRequest {
@@ -8815,17 +9034,17 @@ impl serde::Serialize for GetStatusRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.confirmed {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.GetStatusRequest", len)?;
-        if self.confirmed {
+        if true {
             struct_ser.serialize_field("confirmed", &self.confirmed)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
         struct_ser.end()
@@ -8923,35 +9142,35 @@ impl serde::Serialize for Grant {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.created_by.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.next.is_empty() {
+        if true {
             len += 1;
         }
-        if self.revocable {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Grant", len)?;
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.created_by.is_empty() {
+        if true {
             struct_ser.serialize_field("createdBy", &self.created_by)?;
         }
-        if !self.next.is_empty() {
+        if true {
             struct_ser.serialize_field("next", &self.next)?;
         }
-        if self.revocable {
+        if true {
             struct_ser.serialize_field("revocable", &self.revocable)?;
         }
         struct_ser.end()
@@ -9083,29 +9302,29 @@ impl serde::Serialize for ImportClusterRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.spec.is_some() {
+        if true {
             len += 1;
         }
-        if !self.pki.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kubeconfig.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ImportClusterRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         if let Some(v) = self.spec.as_ref() {
             struct_ser.serialize_field("spec", v)?;
         }
-        if !self.pki.is_empty() {
+        if true {
             struct_ser.serialize_field("pki", &self.pki)?;
         }
-        if !self.kubeconfig.is_empty() {
+        if true {
             struct_ser.serialize_field("kubeconfig", &self.kubeconfig)?;
         }
         struct_ser.end()
@@ -9226,31 +9445,31 @@ impl serde::Serialize for IssueClusterCertificateRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             len += 1;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             len += 1;
         }
-        if self.bindings != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.IssueClusterCertificateRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             struct_ser.serialize_field("ttlSeconds", &self.ttl_seconds)?;
         }
-        if self.bindings != 0 {
+        if true {
             let v = issue_cluster_certificate_request::Bindings::try_from(self.bindings)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.bindings)))?;
             struct_ser.serialize_field("bindings", &v)?;
@@ -9452,70 +9671,70 @@ impl serde::Serialize for Job {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.argument.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.after.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.lock.is_empty() {
+        if true {
             len += 1;
         }
-        if self.state != 0 {
+        if true {
             len += 1;
         }
-        if !self.evidence.is_empty() {
+        if true {
             len += 1;
         }
-        if self.created.is_some() {
+        if true {
             len += 1;
         }
-        if self.started.is_some() {
+        if true {
             len += 1;
         }
-        if self.finished.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Job", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if !self.argument.is_empty() {
+        if true {
             struct_ser.serialize_field("argument", &self.argument)?;
         }
-        if !self.after.is_empty() {
+        if true {
             struct_ser.serialize_field("after", &self.after)?;
         }
-        if !self.lock.is_empty() {
+        if true {
             struct_ser.serialize_field("lock", &self.lock)?;
         }
-        if self.state != 0 {
+        if true {
             let v = job::State::try_from(self.state)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
             struct_ser.serialize_field("state", &v)?;
         }
-        if !self.evidence.is_empty() {
+        if true {
             struct_ser.serialize_field("evidence", &self.evidence)?;
         }
         if let Some(v) = self.created.as_ref() {
@@ -9816,12 +10035,18 @@ impl serde::Serialize for JobList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.JobList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -9834,11 +10059,14 @@ impl<'de> serde::Deserialize<'de> for JobList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -9861,6 +10089,7 @@ impl<'de> serde::Deserialize<'de> for JobList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -9881,6 +10110,7 @@ impl<'de> serde::Deserialize<'de> for JobList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -9889,10 +10119,17 @@ impl<'de> serde::Deserialize<'de> for JobList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(JobList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -9907,49 +10144,49 @@ impl serde::Serialize for JoinCommand {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.line.is_empty() {
+        if true {
             len += 1;
         }
-        if self.expires.is_some() {
+        if true {
             len += 1;
         }
-        if !self.token_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.approval.is_empty() {
+        if true {
             len += 1;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             len += 1;
         }
-        if !self.replaced_token_ids.is_empty() {
+        if true {
             len += 1;
         }
-        if self.embeds_root_ca {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.JoinCommand", len)?;
-        if !self.line.is_empty() {
+        if true {
             struct_ser.serialize_field("line", &self.line)?;
         }
         if let Some(v) = self.expires.as_ref() {
             struct_ser.serialize_field("expires", v)?;
         }
-        if !self.token_id.is_empty() {
+        if true {
             struct_ser.serialize_field("tokenId", &self.token_id)?;
         }
-        if !self.approval.is_empty() {
+        if true {
             struct_ser.serialize_field("approval", &self.approval)?;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ttlSeconds", ToString::to_string(&self.ttl_seconds).as_str())?;
         }
-        if !self.replaced_token_ids.is_empty() {
+        if true {
             struct_ser.serialize_field("replacedTokenIds", &self.replaced_token_ids)?;
         }
-        if self.embeds_root_ca {
+        if true {
             struct_ser.serialize_field("embedsRootCa", &self.embeds_root_ca)?;
         }
         struct_ser.end()
@@ -10197,41 +10434,41 @@ impl serde::Serialize for LastFailure {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.step.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cause.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.rule.is_empty() {
+        if true {
             len += 1;
         }
-        if self.failures != 0 {
+        if true {
             len += 1;
         }
-        if self.at.is_some() {
+        if true {
             len += 1;
         }
-        if self.retry_at.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LastFailure", len)?;
-        if !self.step.is_empty() {
+        if true {
             struct_ser.serialize_field("step", &self.step)?;
         }
-        if !self.cause.is_empty() {
+        if true {
             struct_ser.serialize_field("cause", &self.cause)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if !self.rule.is_empty() {
+        if true {
             struct_ser.serialize_field("rule", &self.rule)?;
         }
-        if self.failures != 0 {
+        if true {
             struct_ser.serialize_field("failures", &self.failures)?;
         }
         if let Some(v) = self.at.as_ref() {
@@ -10393,12 +10630,24 @@ impl serde::Serialize for ListClustersRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListClustersRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -10411,11 +10660,17 @@ impl<'de> serde::Deserialize<'de> for ListClustersRequest {
     {
         const FIELDS: &[&str] = &[
             "cluster",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Cluster,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10438,6 +10693,8 @@ impl<'de> serde::Deserialize<'de> for ListClustersRequest {
                     {
                         match value {
                             "cluster" => Ok(GeneratedField::Cluster),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10458,6 +10715,8 @@ impl<'de> serde::Deserialize<'de> for ListClustersRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut cluster__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -10466,10 +10725,26 @@ impl<'de> serde::Deserialize<'de> for ListClustersRequest {
                             }
                             cluster__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListClustersRequest {
                     cluster: cluster__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -10484,29 +10759,35 @@ impl serde::Serialize for ListEventsRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if self.after != 0 {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
-        if self.server != 0 {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListEventsRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if self.after != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("after", ToString::to_string(&self.after).as_str())?;
@@ -10514,10 +10795,16 @@ impl serde::Serialize for ListEventsRequest {
         if let Some(v) = self.since.as_ref() {
             struct_ser.serialize_field("since", v)?;
         }
-        if self.server != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("server", ToString::to_string(&self.server).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -10534,6 +10821,10 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
             "after",
             "since",
             "server",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10543,6 +10834,8 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
             After,
             Since,
             Server,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10569,6 +10862,8 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
                             "after" => Ok(GeneratedField::After),
                             "since" => Ok(GeneratedField::Since),
                             "server" => Ok(GeneratedField::Server),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10593,6 +10888,8 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
                 let mut after__ = None;
                 let mut since__ = None;
                 let mut server__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -10629,6 +10926,20 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListEventsRequest {
@@ -10637,6 +10948,8 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
                     after: after__.unwrap_or_default(),
                     since: since__,
                     server: server__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -10651,18 +10964,30 @@ impl serde::Serialize for ListJobsRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListJobsRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -10676,12 +11001,18 @@ impl<'de> serde::Deserialize<'de> for ListJobsRequest {
         const FIELDS: &[&str] = &[
             "cluster",
             "node",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Cluster,
             Node,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10705,6 +11036,8 @@ impl<'de> serde::Deserialize<'de> for ListJobsRequest {
                         match value {
                             "cluster" => Ok(GeneratedField::Cluster),
                             "node" => Ok(GeneratedField::Node),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10726,6 +11059,8 @@ impl<'de> serde::Deserialize<'de> for ListJobsRequest {
             {
                 let mut cluster__ = None;
                 let mut node__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -10740,11 +11075,27 @@ impl<'de> serde::Deserialize<'de> for ListJobsRequest {
                             }
                             node__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListJobsRequest {
                     cluster: cluster__.unwrap_or_default(),
                     node: node__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -10759,11 +11110,11 @@ impl serde::Serialize for ListLocksRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListLocksRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
         struct_ser.end()
@@ -10850,44 +11201,56 @@ impl serde::Serialize for ListNodesRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.phase != 0 {
+        if true {
             len += 1;
         }
-        if !self.pool.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.suggest_name_for.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListNodesRequest", len)?;
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if self.phase != 0 {
+        if true {
             let v = super::super::enrolment::v1::Phase::try_from(self.phase)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.phase)))?;
             struct_ser.serialize_field("phase", &v)?;
         }
-        if !self.pool.is_empty() {
+        if true {
             struct_ser.serialize_field("pool", &self.pool)?;
         }
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if !self.suggest_name_for.is_empty() {
+        if true {
             struct_ser.serialize_field("suggestNameFor", &self.suggest_name_for)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -10906,6 +11269,10 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
             "role",
             "suggest_name_for",
             "suggestNameFor",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10916,6 +11283,8 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
             Pool,
             Role,
             SuggestNameFor,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10943,6 +11312,8 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                             "pool" => Ok(GeneratedField::Pool),
                             "role" => Ok(GeneratedField::Role),
                             "suggestNameFor" | "suggest_name_for" => Ok(GeneratedField::SuggestNameFor),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10968,6 +11339,8 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                 let mut pool__ = None;
                 let mut role__ = None;
                 let mut suggest_name_for__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Node => {
@@ -11006,6 +11379,20 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                             }
                             suggest_name_for__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListNodesRequest {
@@ -11015,6 +11402,8 @@ impl<'de> serde::Deserialize<'de> for ListNodesRequest {
                     pool: pool__.unwrap_or_default(),
                     role: role__.unwrap_or_default(),
                     suggest_name_for: suggest_name_for__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -11029,25 +11418,25 @@ impl serde::Serialize for ListServersRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.server != 0 {
+        if true {
             len += 1;
         }
-        if self.stale {
+        if true {
             len += 1;
         }
-        if self.removed {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListServersRequest", len)?;
-        if self.server != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("server", ToString::to_string(&self.server).as_str())?;
         }
-        if self.stale {
+        if true {
             struct_ser.serialize_field("stale", &self.stale)?;
         }
-        if self.removed {
+        if true {
             struct_ser.serialize_field("removed", &self.removed)?;
         }
         struct_ser.end()
@@ -11158,12 +11547,24 @@ impl serde::Serialize for ListTokensRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListTokensRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -11176,11 +11577,17 @@ impl<'de> serde::Deserialize<'de> for ListTokensRequest {
     {
         const FIELDS: &[&str] = &[
             "cluster",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Cluster,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -11203,6 +11610,8 @@ impl<'de> serde::Deserialize<'de> for ListTokensRequest {
                     {
                         match value {
                             "cluster" => Ok(GeneratedField::Cluster),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -11223,6 +11632,8 @@ impl<'de> serde::Deserialize<'de> for ListTokensRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut cluster__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -11231,10 +11642,26 @@ impl<'de> serde::Deserialize<'de> for ListTokensRequest {
                             }
                             cluster__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListTokensRequest {
                     cluster: cluster__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -11249,12 +11676,24 @@ impl serde::Serialize for ListUsersRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.grants_of.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListUsersRequest", len)?;
-        if !self.grants_of.is_empty() {
+        if true {
             struct_ser.serialize_field("grantsOf", &self.grants_of)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -11268,11 +11707,17 @@ impl<'de> serde::Deserialize<'de> for ListUsersRequest {
         const FIELDS: &[&str] = &[
             "grants_of",
             "grantsOf",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             GrantsOf,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -11295,6 +11740,8 @@ impl<'de> serde::Deserialize<'de> for ListUsersRequest {
                     {
                         match value {
                             "grantsOf" | "grants_of" => Ok(GeneratedField::GrantsOf),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -11315,6 +11762,8 @@ impl<'de> serde::Deserialize<'de> for ListUsersRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut grants_of__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::GrantsOf => {
@@ -11323,10 +11772,26 @@ impl<'de> serde::Deserialize<'de> for ListUsersRequest {
                             }
                             grants_of__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListUsersRequest {
                     grants_of: grants_of__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -11341,20 +11806,20 @@ impl serde::Serialize for LiveCertificate {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.user.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.not_after.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LiveCertificate", len)?;
-        if !self.user.is_empty() {
+        if true {
             struct_ser.serialize_field("user", &self.user)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
         if let Some(v) = self.not_after.as_ref() {
@@ -11467,11 +11932,11 @@ impl serde::Serialize for LockList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LockList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
         }
         struct_ser.end()
@@ -11558,23 +12023,23 @@ impl serde::Serialize for LogLine {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.at.is_some() {
+        if true {
             len += 1;
         }
-        if !self.step.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.text.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LogLine", len)?;
         if let Some(v) = self.at.as_ref() {
             struct_ser.serialize_field("at", v)?;
         }
-        if !self.step.is_empty() {
+        if true {
             struct_ser.serialize_field("step", &self.step)?;
         }
-        if !self.text.is_empty() {
+        if true {
             struct_ser.serialize_field("text", &self.text)?;
         }
         struct_ser.end()
@@ -11683,29 +12148,29 @@ impl serde::Serialize for MaintainNodesRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.nodes.is_empty() {
+        if true {
             len += 1;
         }
-        if self.action != 0 {
+        if true {
             len += 1;
         }
-        if self.drain.is_some() {
+        if true {
             len += 1;
         }
-        if self.now {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.MaintainNodesRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.nodes.is_empty() {
+        if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
-        if self.action != 0 {
+        if true {
             let v = maintain_nodes_request::Action::try_from(self.action)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.action)))?;
             struct_ser.serialize_field("action", &v)?;
@@ -11713,7 +12178,7 @@ impl serde::Serialize for MaintainNodesRequest {
         if let Some(v) = self.drain.as_ref() {
             struct_ser.serialize_field("drain", v)?;
         }
-        if self.now {
+        if true {
             struct_ser.serialize_field("now", &self.now)?;
         }
         struct_ser.end()
@@ -11999,17 +12464,17 @@ impl serde::Serialize for MaintenanceRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.MaintenanceRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
         struct_ser.end()
@@ -12108,17 +12573,17 @@ impl serde::Serialize for ManifestFile {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.content.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestFile", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.content.is_empty() {
+        if true {
             struct_ser.serialize_field("content", &self.content)?;
         }
         struct_ser.end()
@@ -12216,11 +12681,11 @@ impl serde::Serialize for ManifestFiles {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.files.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestFiles", len)?;
-        if !self.files.is_empty() {
+        if true {
             struct_ser.serialize_field("files", &self.files)?;
         }
         struct_ser.end()
@@ -12307,34 +12772,34 @@ impl serde::Serialize for ManifestsStatus {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.files.is_empty() {
+        if true {
             len += 1;
         }
-        if self.objects != 0 {
+        if true {
             len += 1;
         }
-        if self.state != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestsStatus", len)?;
-        if !self.files.is_empty() {
+        if true {
             struct_ser.serialize_field("files", &self.files)?;
         }
-        if self.objects != 0 {
+        if true {
             struct_ser.serialize_field("objects", &self.objects)?;
         }
-        if self.state != 0 {
+        if true {
             let v = manifests_status::State::try_from(self.state)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
             struct_ser.serialize_field("state", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
         if let Some(v) = self.since.as_ref() {
@@ -12547,23 +13012,23 @@ impl serde::Serialize for NameSuggestion {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.by_pool {
+        if true {
             len += 1;
         }
-        if !self.note.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NameSuggestion", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if self.by_pool {
+        if true {
             struct_ser.serialize_field("byPool", &self.by_pool)?;
         }
-        if !self.note.is_empty() {
+        if true {
             struct_ser.serialize_field("note", &self.note)?;
         }
         struct_ser.end()
@@ -12673,193 +13138,193 @@ impl serde::Serialize for Node {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.pool.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if self.phase != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.phase_since.is_some() {
+        if true {
             len += 1;
         }
-        if !self.assurance.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
-        if self.facts_revision != 0 {
+        if true {
             len += 1;
         }
-        if self.facts.is_some() {
+        if true {
             len += 1;
         }
-        if self.preflight.is_some() {
+        if true {
             len += 1;
         }
-        if self.connected {
+        if true {
             len += 1;
         }
-        if self.disconnected.is_some() {
+        if true {
             len += 1;
         }
-        if self.health_problem != 0 {
+        if true {
             len += 1;
         }
-        if self.simulated {
+        if true {
             len += 1;
         }
-        if self.locked {
+        if true {
             len += 1;
         }
-        if self.attempt != 0 {
+        if true {
             len += 1;
         }
-        if !self.steps.is_empty() {
+        if true {
             len += 1;
         }
-        if self.failure.is_some() {
+        if true {
             len += 1;
         }
-        if !self.bootstrap_token_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.certificate_not_after.is_some() {
+        if true {
             len += 1;
         }
-        if self.created.is_some() {
+        if true {
             len += 1;
         }
-        if self.last_seen.is_some() {
+        if true {
             len += 1;
         }
-        if !self.agent_version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.boot_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.ready_source.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.next.is_empty() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if !self.timeline.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_uid.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.requests.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.suggested_name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.previous_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.has_duplicate_hardware {
+        if true {
             len += 1;
         }
-        if !self.from.is_empty() {
+        if true {
             len += 1;
         }
-        if self.has_own_token {
+        if true {
             len += 1;
         }
-        if self.probed {
+        if true {
             len += 1;
         }
-        if !self.previous_cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.restorable_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.only_control_plane {
+        if true {
             len += 1;
         }
-        if self.matches_removed_node {
+        if true {
             len += 1;
         }
-        if self.offer.is_some() {
+        if true {
             len += 1;
         }
-        if self.has_caveat {
+        if true {
             len += 1;
         }
-        if self.maintenance.is_some() {
+        if true {
             len += 1;
         }
-        if !self.device_key.is_empty() {
+        if true {
             len += 1;
         }
-        if self.rejoins_automatically {
+        if true {
             len += 1;
         }
-        if !self.conditions.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.user_reasons.is_empty() {
+        if true {
             len += 1;
         }
-        if self.configuration_generation != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.pool.is_empty() {
+        if true {
             struct_ser.serialize_field("pool", &self.pool)?;
         }
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if self.phase != 0 {
+        if true {
             let v = super::super::enrolment::v1::Phase::try_from(self.phase)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.phase)))?;
             struct_ser.serialize_field("phase", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
         if let Some(v) = self.phase_since.as_ref() {
             struct_ser.serialize_field("phaseSince", v)?;
         }
-        if !self.assurance.is_empty() {
+        if true {
             struct_ser.serialize_field("assurance", &self.assurance)?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
-        if self.facts_revision != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("factsRevision", ToString::to_string(&self.facts_revision).as_str())?;
@@ -12870,33 +13335,33 @@ impl serde::Serialize for Node {
         if let Some(v) = self.preflight.as_ref() {
             struct_ser.serialize_field("preflight", v)?;
         }
-        if self.connected {
+        if true {
             struct_ser.serialize_field("connected", &self.connected)?;
         }
         if let Some(v) = self.disconnected.as_ref() {
             struct_ser.serialize_field("disconnected", v)?;
         }
-        if self.health_problem != 0 {
+        if true {
             let v = node::HealthProblem::try_from(self.health_problem)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.health_problem)))?;
             struct_ser.serialize_field("healthProblem", &v)?;
         }
-        if self.simulated {
+        if true {
             struct_ser.serialize_field("simulated", &self.simulated)?;
         }
-        if self.locked {
+        if true {
             struct_ser.serialize_field("locked", &self.locked)?;
         }
-        if self.attempt != 0 {
+        if true {
             struct_ser.serialize_field("attempt", &self.attempt)?;
         }
-        if !self.steps.is_empty() {
+        if true {
             struct_ser.serialize_field("steps", &self.steps)?;
         }
         if let Some(v) = self.failure.as_ref() {
             struct_ser.serialize_field("failure", v)?;
         }
-        if !self.bootstrap_token_id.is_empty() {
+        if true {
             struct_ser.serialize_field("bootstrapTokenId", &self.bootstrap_token_id)?;
         }
         if let Some(v) = self.certificate_not_after.as_ref() {
@@ -12908,84 +13373,84 @@ impl serde::Serialize for Node {
         if let Some(v) = self.last_seen.as_ref() {
             struct_ser.serialize_field("lastSeen", v)?;
         }
-        if !self.agent_version.is_empty() {
+        if true {
             struct_ser.serialize_field("agentVersion", &self.agent_version)?;
         }
-        if !self.boot_id.is_empty() {
+        if true {
             struct_ser.serialize_field("bootId", &self.boot_id)?;
         }
-        if !self.ready_source.is_empty() {
+        if true {
             struct_ser.serialize_field("readySource", &self.ready_source)?;
         }
-        if !self.next.is_empty() {
+        if true {
             struct_ser.serialize_field("next", &self.next)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if !self.timeline.is_empty() {
+        if true {
             struct_ser.serialize_field("timeline", &self.timeline)?;
         }
-        if !self.node_uid.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeUid", &self.node_uid)?;
         }
-        if !self.requests.is_empty() {
+        if true {
             struct_ser.serialize_field("requests", &self.requests)?;
         }
-        if !self.suggested_name.is_empty() {
+        if true {
             struct_ser.serialize_field("suggestedName", &self.suggested_name)?;
         }
-        if !self.previous_name.is_empty() {
+        if true {
             struct_ser.serialize_field("previousName", &self.previous_name)?;
         }
-        if self.has_duplicate_hardware {
+        if true {
             struct_ser.serialize_field("hasDuplicateHardware", &self.has_duplicate_hardware)?;
         }
-        if !self.from.is_empty() {
+        if true {
             struct_ser.serialize_field("from", &self.from)?;
         }
-        if self.has_own_token {
+        if true {
             struct_ser.serialize_field("hasOwnToken", &self.has_own_token)?;
         }
-        if self.probed {
+        if true {
             struct_ser.serialize_field("probed", &self.probed)?;
         }
-        if !self.previous_cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("previousCluster", &self.previous_cluster)?;
         }
-        if !self.restorable_name.is_empty() {
+        if true {
             struct_ser.serialize_field("restorableName", &self.restorable_name)?;
         }
-        if self.only_control_plane {
+        if true {
             struct_ser.serialize_field("onlyControlPlane", &self.only_control_plane)?;
         }
-        if self.matches_removed_node {
+        if true {
             struct_ser.serialize_field("matchesRemovedNode", &self.matches_removed_node)?;
         }
         if let Some(v) = self.offer.as_ref() {
             struct_ser.serialize_field("offer", v)?;
         }
-        if self.has_caveat {
+        if true {
             struct_ser.serialize_field("hasCaveat", &self.has_caveat)?;
         }
         if let Some(v) = self.maintenance.as_ref() {
             struct_ser.serialize_field("maintenance", v)?;
         }
-        if !self.device_key.is_empty() {
+        if true {
             struct_ser.serialize_field("deviceKey", &self.device_key)?;
         }
-        if self.rejoins_automatically {
+        if true {
             struct_ser.serialize_field("rejoinsAutomatically", &self.rejoins_automatically)?;
         }
-        if !self.conditions.is_empty() {
+        if true {
             struct_ser.serialize_field("conditions", &self.conditions)?;
         }
-        if !self.user_reasons.is_empty() {
+        if true {
             struct_ser.serialize_field("userReasons", &self.user_reasons)?;
         }
-        if self.configuration_generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("configurationGeneration", ToString::to_string(&self.configuration_generation).as_str())?;
@@ -13736,12 +14201,18 @@ impl serde::Serialize for NodeList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -13754,11 +14225,14 @@ impl<'de> serde::Deserialize<'de> for NodeList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -13781,6 +14255,7 @@ impl<'de> serde::Deserialize<'de> for NodeList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -13801,6 +14276,7 @@ impl<'de> serde::Deserialize<'de> for NodeList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -13809,10 +14285,17 @@ impl<'de> serde::Deserialize<'de> for NodeList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(NodeList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -13827,40 +14310,40 @@ impl serde::Serialize for NodeMaintenance {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.purpose.is_empty() {
+        if true {
             len += 1;
         }
-        if self.step != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.began.is_some() {
+        if true {
             len += 1;
         }
-        if self.ended.is_some() {
+        if true {
             len += 1;
         }
-        if self.drained.is_some() {
+        if true {
             len += 1;
         }
-        if self.reconnect_deadline.is_some() {
+        if true {
             len += 1;
         }
-        if !self.removal_stage.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeMaintenance", len)?;
-        if !self.purpose.is_empty() {
+        if true {
             struct_ser.serialize_field("purpose", &self.purpose)?;
         }
-        if self.step != 0 {
+        if true {
             let v = node_maintenance::Step::try_from(self.step)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.step)))?;
             struct_ser.serialize_field("step", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
         if let Some(v) = self.began.as_ref() {
@@ -13875,7 +14358,7 @@ impl serde::Serialize for NodeMaintenance {
         if let Some(v) = self.reconnect_deadline.as_ref() {
             struct_ser.serialize_field("reconnectDeadline", v)?;
         }
-        if !self.removal_stage.is_empty() {
+        if true {
             struct_ser.serialize_field("removalStage", &self.removal_stage)?;
         }
         struct_ser.end()
@@ -14133,29 +14616,29 @@ impl serde::Serialize for NodeRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -14276,23 +14759,23 @@ impl serde::Serialize for NodeToken {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_sha256.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeToken", len)?;
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.key_sha256.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("keySha256", pbjson::private::base64::encode(&self.key_sha256).as_str())?;
@@ -14406,31 +14889,31 @@ impl serde::Serialize for PhaseCount {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if self.phase != 0 {
+        if true {
             len += 1;
         }
-        if self.count != 0 {
+        if true {
             len += 1;
         }
-        if self.disconnected {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PhaseCount", len)?;
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if self.phase != 0 {
+        if true {
             let v = super::super::enrolment::v1::Phase::try_from(self.phase)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.phase)))?;
             struct_ser.serialize_field("phase", &v)?;
         }
-        if self.count != 0 {
+        if true {
             struct_ser.serialize_field("count", &self.count)?;
         }
-        if self.disconnected {
+        if true {
             struct_ser.serialize_field("disconnected", &self.disconnected)?;
         }
         struct_ser.end()
@@ -14552,27 +15035,27 @@ impl serde::Serialize for PhaseTime {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.phase != 0 {
+        if true {
             len += 1;
         }
-        if self.entered_unix_ms != 0 {
+        if true {
             len += 1;
         }
-        if self.left_unix_ms != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PhaseTime", len)?;
-        if self.phase != 0 {
+        if true {
             let v = super::super::enrolment::v1::Phase::try_from(self.phase)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.phase)))?;
             struct_ser.serialize_field("phase", &v)?;
         }
-        if self.entered_unix_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("enteredUnixMs", ToString::to_string(&self.entered_unix_ms).as_str())?;
         }
-        if self.left_unix_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("leftUnixMs", ToString::to_string(&self.left_unix_ms).as_str())?;
@@ -14689,17 +15172,17 @@ impl serde::Serialize for PkiFile {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.content.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PkiFile", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.content.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("content", pbjson::private::base64::encode(&self.content).as_str())?;
@@ -14801,22 +15284,22 @@ impl serde::Serialize for Put {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.kind != 0 {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
         if self.item.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Put", len)?;
-        if self.kind != 0 {
+        if true {
             let v = Kind::try_from(self.kind)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.kind)))?;
             struct_ser.serialize_field("kind", &v)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
         if let Some(v) = self.item.as_ref() {
@@ -15011,41 +15494,41 @@ impl serde::Serialize for ReleaseLockRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.holder.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if self.dry_run {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ReleaseLockRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if !self.holder.is_empty() {
+        if true {
             struct_ser.serialize_field("holder", &self.holder)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if self.dry_run {
+        if true {
             struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
@@ -15189,10 +15672,10 @@ impl serde::Serialize for ReleaseLockResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.lock.is_some() {
+        if true {
             len += 1;
         }
-        if self.etcd.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ReleaseLockResponse", len)?;
@@ -15297,29 +15780,29 @@ impl serde::Serialize for RemoveEtcdMemberRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.member.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveEtcdMemberRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.member.is_empty() {
+        if true {
             struct_ser.serialize_field("member", &self.member)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
         struct_ser.end()
@@ -15440,53 +15923,53 @@ impl serde::Serialize for RemoveNodesRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.nodes.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.powered_off.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if self.drain.is_some() {
+        if true {
             len += 1;
         }
-        if self.now {
+        if true {
             len += 1;
         }
-        if self.replacement.is_some() {
+        if true {
             len += 1;
         }
-        if self.dry_run {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveNodesRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.nodes.is_empty() {
+        if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
-        if !self.powered_off.is_empty() {
+        if true {
             struct_ser.serialize_field("poweredOff", &self.powered_off)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
         if let Some(v) = self.drain.as_ref() {
             struct_ser.serialize_field("drain", v)?;
         }
-        if self.now {
+        if true {
             struct_ser.serialize_field("now", &self.now)?;
         }
         if let Some(v) = self.replacement.as_ref() {
             struct_ser.serialize_field("replacement", v)?;
         }
-        if self.dry_run {
+        if true {
             struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
         struct_ser.end()
@@ -15653,29 +16136,29 @@ impl serde::Serialize for RemoveNodesResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.steps.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.warnings.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.members.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.nodes.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveNodesResponse", len)?;
-        if !self.steps.is_empty() {
+        if true {
             struct_ser.serialize_field("steps", &self.steps)?;
         }
-        if !self.warnings.is_empty() {
+        if true {
             struct_ser.serialize_field("warnings", &self.warnings)?;
         }
-        if !self.members.is_empty() {
+        if true {
             struct_ser.serialize_field("members", &self.members)?;
         }
-        if !self.nodes.is_empty() {
+        if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
         struct_ser.end()
@@ -15795,17 +16278,17 @@ impl serde::Serialize for RemovePendingNodesRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.nodes.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemovePendingNodesRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.nodes.is_empty() {
+        if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
         struct_ser.end()
@@ -15904,11 +16387,11 @@ impl serde::Serialize for RemovePendingNodesResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.removed != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemovePendingNodesResponse", len)?;
-        if self.removed != 0 {
+        if true {
             struct_ser.serialize_field("removed", &self.removed)?;
         }
         struct_ser.end()
@@ -15997,31 +16480,31 @@ impl serde::Serialize for RemoveServerRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server != 0 {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RemoveServerRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if self.server != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("server", ToString::to_string(&self.server).as_str())?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -16144,19 +16627,19 @@ impl serde::Serialize for Removed {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.kind != 0 {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Removed", len)?;
-        if self.kind != 0 {
+        if true {
             let v = Kind::try_from(self.kind)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.kind)))?;
             struct_ser.serialize_field("kind", &v)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
         struct_ser.end()
@@ -16254,23 +16737,23 @@ impl serde::Serialize for RenewCertificatesRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RenewCertificatesRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -16380,23 +16863,23 @@ impl serde::Serialize for RenewTokenRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RenewTokenRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if self.ttl_seconds != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ttlSeconds", ToString::to_string(&self.ttl_seconds).as_str())?;
@@ -16511,17 +16994,17 @@ impl serde::Serialize for RenewUserRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RenewUserRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
@@ -16625,11 +17108,11 @@ impl serde::Serialize for Reset {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.too_old {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Reset", len)?;
-        if self.too_old {
+        if true {
             struct_ser.serialize_field("tooOld", &self.too_old)?;
         }
         struct_ser.end()
@@ -16717,49 +17200,49 @@ impl serde::Serialize for RestoreClusterRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.snapshot != 0 {
+        if true {
             len += 1;
         }
-        if !self.machines.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.powered_off.is_empty() {
+        if true {
             len += 1;
         }
-        if self.dry_run {
+        if true {
             len += 1;
         }
-        if self.unless_quorum {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestoreClusterRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if self.snapshot != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("snapshot", ToString::to_string(&self.snapshot).as_str())?;
         }
-        if !self.machines.is_empty() {
+        if true {
             struct_ser.serialize_field("machines", &self.machines)?;
         }
-        if !self.powered_off.is_empty() {
+        if true {
             struct_ser.serialize_field("poweredOff", &self.powered_off)?;
         }
-        if self.dry_run {
+        if true {
             struct_ser.serialize_field("dryRun", &self.dry_run)?;
         }
-        if self.unless_quorum {
+        if true {
             struct_ser.serialize_field("unlessQuorum", &self.unless_quorum)?;
         }
         struct_ser.end()
@@ -16918,23 +17401,23 @@ impl serde::Serialize for restore_cluster_request::Machine {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
-        if self.facts_revision != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestoreClusterRequest.Machine", len)?;
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
-        if self.facts_revision != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("factsRevision", ToString::to_string(&self.facts_revision).as_str())?;
@@ -17049,29 +17532,29 @@ impl serde::Serialize for RestorePlan {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.id != 0 {
+        if true {
             len += 1;
         }
-        if self.snapshot.is_some() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.stopped.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.unreachable.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.joining.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.warnings.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestorePlan", len)?;
-        if self.id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
@@ -17079,19 +17562,19 @@ impl serde::Serialize for RestorePlan {
         if let Some(v) = self.snapshot.as_ref() {
             struct_ser.serialize_field("snapshot", v)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if !self.stopped.is_empty() {
+        if true {
             struct_ser.serialize_field("stopped", &self.stopped)?;
         }
-        if !self.unreachable.is_empty() {
+        if true {
             struct_ser.serialize_field("unreachable", &self.unreachable)?;
         }
-        if !self.joining.is_empty() {
+        if true {
             struct_ser.serialize_field("joining", &self.joining)?;
         }
-        if !self.warnings.is_empty() {
+        if true {
             struct_ser.serialize_field("warnings", &self.warnings)?;
         }
         struct_ser.end()
@@ -17247,17 +17730,17 @@ impl serde::Serialize for RevokeTokenRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RevokeTokenRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
         struct_ser.end()
@@ -17356,29 +17839,29 @@ impl serde::Serialize for RevokeUserRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.with_grants {
+        if true {
             len += 1;
         }
-        if self.force {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RevokeUserRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if self.with_grants {
+        if true {
             struct_ser.serialize_field("withGrants", &self.with_grants)?;
         }
-        if self.force {
+        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -17500,41 +17983,41 @@ impl serde::Serialize for Rollout {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.from.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.to.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.stages.is_empty() {
+        if true {
             len += 1;
         }
-        if self.began.is_some() {
+        if true {
             len += 1;
         }
-        if self.ended.is_some() {
+        if true {
             len += 1;
         }
-        if self.cancelled {
+        if true {
             len += 1;
         }
-        if self.machines != 0 {
+        if true {
             len += 1;
         }
-        if self.machines_done != 0 {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Rollout", len)?;
-        if !self.from.is_empty() {
+        if true {
             struct_ser.serialize_field("from", &self.from)?;
         }
-        if !self.to.is_empty() {
+        if true {
             struct_ser.serialize_field("to", &self.to)?;
         }
-        if !self.stages.is_empty() {
+        if true {
             struct_ser.serialize_field("stages", &self.stages)?;
         }
         if let Some(v) = self.began.as_ref() {
@@ -17543,16 +18026,16 @@ impl serde::Serialize for Rollout {
         if let Some(v) = self.ended.as_ref() {
             struct_ser.serialize_field("ended", v)?;
         }
-        if self.cancelled {
+        if true {
             struct_ser.serialize_field("cancelled", &self.cancelled)?;
         }
-        if self.machines != 0 {
+        if true {
             struct_ser.serialize_field("machines", &self.machines)?;
         }
-        if self.machines_done != 0 {
+        if true {
             struct_ser.serialize_field("machinesDone", &self.machines_done)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
@@ -17736,29 +18219,29 @@ impl serde::Serialize for rollout::Stage {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.began.is_some() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Rollout.Stage", len)?;
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
         if let Some(v) = self.began.as_ref() {
             struct_ser.serialize_field("began", v)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
@@ -17882,32 +18365,32 @@ impl serde::Serialize for RolloutOptions {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.now {
+        if true {
             len += 1;
         }
-        if self.no_snapshot {
+        if true {
             len += 1;
         }
-        if self.overwrite_drift {
+        if true {
             len += 1;
         }
-        if self.allow_unknown_version {
+        if true {
             len += 1;
         }
-        if self.drain.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutOptions", len)?;
-        if self.now {
+        if true {
             struct_ser.serialize_field("now", &self.now)?;
         }
-        if self.no_snapshot {
+        if true {
             struct_ser.serialize_field("noSnapshot", &self.no_snapshot)?;
         }
-        if self.overwrite_drift {
+        if true {
             struct_ser.serialize_field("overwriteDrift", &self.overwrite_drift)?;
         }
-        if self.allow_unknown_version {
+        if true {
             struct_ser.serialize_field("allowUnknownVersion", &self.allow_unknown_version)?;
         }
         if let Some(v) = self.drain.as_ref() {
@@ -18044,71 +18527,71 @@ impl serde::Serialize for RolloutPlan {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.from.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.to.is_empty() {
+        if true {
             len += 1;
         }
-        if self.control_planes != 0 {
+        if true {
             len += 1;
         }
-        if self.workers != 0 {
+        if true {
             len += 1;
         }
-        if !self.steps.is_empty() {
+        if true {
             len += 1;
         }
-        if self.seconds != 0 {
+        if true {
             len += 1;
         }
-        if !self.warnings.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.blockers.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.keep.is_empty() {
+        if true {
             len += 1;
         }
-        if self.disruptive {
+        if true {
             len += 1;
         }
-        if self.unchanged {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan", len)?;
-        if !self.from.is_empty() {
+        if true {
             struct_ser.serialize_field("from", &self.from)?;
         }
-        if !self.to.is_empty() {
+        if true {
             struct_ser.serialize_field("to", &self.to)?;
         }
-        if self.control_planes != 0 {
+        if true {
             struct_ser.serialize_field("controlPlanes", &self.control_planes)?;
         }
-        if self.workers != 0 {
+        if true {
             struct_ser.serialize_field("workers", &self.workers)?;
         }
-        if !self.steps.is_empty() {
+        if true {
             struct_ser.serialize_field("steps", &self.steps)?;
         }
-        if self.seconds != 0 {
+        if true {
             struct_ser.serialize_field("seconds", &self.seconds)?;
         }
-        if !self.warnings.is_empty() {
+        if true {
             struct_ser.serialize_field("warnings", &self.warnings)?;
         }
-        if !self.blockers.is_empty() {
+        if true {
             struct_ser.serialize_field("blockers", &self.blockers)?;
         }
-        if !self.keep.is_empty() {
+        if true {
             struct_ser.serialize_field("keep", &self.keep)?;
         }
-        if self.disruptive {
+        if true {
             struct_ser.serialize_field("disruptive", &self.disruptive)?;
         }
-        if self.unchanged {
+        if true {
             struct_ser.serialize_field("unchanged", &self.unchanged)?;
         }
         struct_ser.end()
@@ -18312,23 +18795,23 @@ impl serde::Serialize for rollout_plan::Step {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.text.is_empty() {
+        if true {
             len += 1;
         }
-        if self.seconds != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutPlan.Step", len)?;
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if !self.text.is_empty() {
+        if true {
             struct_ser.serialize_field("text", &self.text)?;
         }
-        if self.seconds != 0 {
+        if true {
             struct_ser.serialize_field("seconds", &self.seconds)?;
         }
         struct_ser.end()
@@ -18439,11 +18922,11 @@ impl serde::Serialize for RotateCaRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RotateCaRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
@@ -18531,11 +19014,11 @@ impl serde::Serialize for RotateDataKeyRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RotateDataKeyRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
@@ -18623,11 +19106,11 @@ impl serde::Serialize for RunScheduledBackupRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RunScheduledBackupRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
@@ -18715,23 +19198,23 @@ impl serde::Serialize for SafetyPause {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.next.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SafetyPause", len)?;
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if !self.next.is_empty() {
+        if true {
             struct_ser.serialize_field("next", &self.next)?;
         }
         struct_ser.end()
@@ -18840,35 +19323,35 @@ impl serde::Serialize for ScheduledBackups {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.last.is_some() {
+        if true {
             len += 1;
         }
-        if !self.error.is_empty() {
+        if true {
             len += 1;
         }
-        if self.overdue {
+        if true {
             len += 1;
         }
-        if !self.unconfigured_servers.is_empty() {
+        if true {
             len += 1;
         }
-        if self.settings_differ {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ScheduledBackups", len)?;
         if let Some(v) = self.last.as_ref() {
             struct_ser.serialize_field("last", v)?;
         }
-        if !self.error.is_empty() {
+        if true {
             struct_ser.serialize_field("error", &self.error)?;
         }
-        if self.overdue {
+        if true {
             struct_ser.serialize_field("overdue", &self.overdue)?;
         }
-        if !self.unconfigured_servers.is_empty() {
+        if true {
             struct_ser.serialize_field("unconfiguredServers", &self.unconfigured_servers.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         }
-        if self.settings_differ {
+        if true {
             struct_ser.serialize_field("settingsDiffer", &self.settings_differ)?;
         }
         struct_ser.end()
@@ -19004,17 +19487,17 @@ impl serde::Serialize for Seal {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.data_key != 0 {
+        if true {
             len += 1;
         }
-        if !self.data_keys.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Seal", len)?;
-        if self.data_key != 0 {
+        if true {
             struct_ser.serialize_field("dataKey", &self.data_key)?;
         }
-        if !self.data_keys.is_empty() {
+        if true {
             struct_ser.serialize_field("dataKeys", &self.data_keys)?;
         }
         struct_ser.end()
@@ -19116,102 +19599,102 @@ impl serde::Serialize for Server {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.id != 0 {
+        if true {
             len += 1;
         }
-        if !self.address.is_empty() {
+        if true {
             len += 1;
         }
-        if self.state != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.wanted.is_empty() {
+        if true {
             len += 1;
         }
-        if self.term.is_some() {
+        if true {
             len += 1;
         }
-        if self.index.is_some() {
+        if true {
             len += 1;
         }
-        if self.lag_entries.is_some() {
+        if true {
             len += 1;
         }
-        if self.last_contact_age_ms.is_some() {
+        if true {
             len += 1;
         }
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
-        if self.has_data_keys {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if !self.requested_from.is_empty() {
+        if true {
             len += 1;
         }
-        if self.requested.is_some() {
+        if true {
             len += 1;
         }
-        if self.seen.is_some() {
+        if true {
             len += 1;
         }
-        if self.since.is_some() {
+        if true {
             len += 1;
         }
-        if self.certificate_not_after.is_some() {
+        if true {
             len += 1;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.user_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.next.is_empty() {
+        if true {
             len += 1;
         }
-        if self.clock_offset_ms.is_some() {
+        if true {
             len += 1;
         }
-        if self.max_state_version != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Server", len)?;
-        if self.id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
         }
-        if !self.address.is_empty() {
+        if true {
             struct_ser.serialize_field("address", &self.address)?;
         }
-        if self.state != 0 {
+        if true {
             let v = server::State::try_from(self.state)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
             struct_ser.serialize_field("state", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if !self.wanted.is_empty() {
+        if true {
             struct_ser.serialize_field("wanted", &self.wanted)?;
         }
         if let Some(v) = self.term.as_ref() {
@@ -19234,21 +19717,21 @@ impl serde::Serialize for Server {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("lastContactAgeMs", ToString::to_string(&v).as_str())?;
         }
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
-        if self.has_data_keys {
+        if true {
             struct_ser.serialize_field("hasDataKeys", &self.has_data_keys)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if !self.requested_from.is_empty() {
+        if true {
             struct_ser.serialize_field("requestedFrom", &self.requested_from)?;
         }
         if let Some(v) = self.requested.as_ref() {
@@ -19263,16 +19746,16 @@ impl serde::Serialize for Server {
         if let Some(v) = self.certificate_not_after.as_ref() {
             struct_ser.serialize_field("certificateNotAfter", v)?;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
         }
-        if !self.user_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("userUrls", &self.user_urls)?;
         }
-        if !self.next.is_empty() {
+        if true {
             struct_ser.serialize_field("next", &self.next)?;
         }
         if let Some(v) = self.clock_offset_ms.as_ref() {
@@ -19280,7 +19763,7 @@ impl serde::Serialize for Server {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("clockOffsetMs", ToString::to_string(&v).as_str())?;
         }
-        if self.max_state_version != 0 {
+        if true {
             struct_ser.serialize_field("maxStateVersion", &self.max_state_version)?;
         }
         struct_ser.end()
@@ -19759,61 +20242,61 @@ impl serde::Serialize for ServerList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
             len += 1;
         }
-        if self.stale {
+        if true {
             len += 1;
         }
-        if self.answered_by != 0 {
+        if true {
             len += 1;
         }
-        if self.leader_id != 0 {
+        if true {
             len += 1;
         }
-        if self.raft_term != 0 {
+        if true {
             len += 1;
         }
-        if self.applied_index != 0 {
+        if true {
             len += 1;
         }
-        if self.state_version != 0 {
+        if true {
             len += 1;
         }
-        if !self.upgrade.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ServerList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
         }
-        if self.stale {
+        if true {
             struct_ser.serialize_field("stale", &self.stale)?;
         }
-        if self.answered_by != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("answeredBy", ToString::to_string(&self.answered_by).as_str())?;
         }
-        if self.leader_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("leaderId", ToString::to_string(&self.leader_id).as_str())?;
         }
-        if self.raft_term != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("raftTerm", ToString::to_string(&self.raft_term).as_str())?;
         }
-        if self.applied_index != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("appliedIndex", ToString::to_string(&self.applied_index).as_str())?;
         }
-        if self.state_version != 0 {
+        if true {
             struct_ser.serialize_field("stateVersion", &self.state_version)?;
         }
-        if !self.upgrade.is_empty() {
+        if true {
             struct_ser.serialize_field("upgrade", &self.upgrade)?;
         }
         struct_ser.end()
@@ -19992,17 +20475,17 @@ impl serde::Serialize for ServerRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ServerRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if self.server != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("server", ToString::to_string(&self.server).as_str())?;
@@ -20105,23 +20588,23 @@ impl serde::Serialize for SetClusterCredentialsRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kubeconfig.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SetClusterCredentialsRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.kubeconfig.is_empty() {
+        if true {
             struct_ser.serialize_field("kubeconfig", &self.kubeconfig)?;
         }
         struct_ser.end()
@@ -20231,172 +20714,178 @@ impl serde::Serialize for Status {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
-        if self.sealed {
+        if true {
             len += 1;
         }
-        if !self.seal_reason.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server_id != 0 {
+        if true {
             len += 1;
         }
-        if self.leader_id != 0 {
+        if true {
             len += 1;
         }
-        if self.raft_term != 0 {
+        if true {
             len += 1;
         }
-        if self.applied_index != 0 {
+        if true {
             len += 1;
         }
-        if !self.root_pin.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server_time.is_some() {
+        if true {
             len += 1;
         }
-        if !self.nodes.is_empty() {
+        if true {
             len += 1;
         }
-        if self.connected_agents != 0 {
+        if true {
             len += 1;
         }
-        if self.tokens_live != 0 {
+        if true {
             len += 1;
         }
-        if !self.certificates.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.servers.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.root_certificate.is_empty() {
+        if true {
             len += 1;
         }
-        if self.stale {
+        if true {
             len += 1;
         }
-        if !self.boot_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if self.boot.is_some() {
+        if true {
             len += 1;
         }
-        if self.state_version != 0 {
+        if true {
             len += 1;
         }
-        if !self.upgrade.is_empty() {
+        if true {
             len += 1;
         }
-        if self.role != 0 {
+        if true {
             len += 1;
         }
-        if !self.rollback.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.full_networks.is_empty() {
+        if true {
             len += 1;
         }
-        if self.backups.is_some() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Status", len)?;
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if self.sealed {
+        if true {
             struct_ser.serialize_field("sealed", &self.sealed)?;
         }
-        if !self.seal_reason.is_empty() {
+        if true {
             struct_ser.serialize_field("sealReason", &self.seal_reason)?;
         }
-        if self.server_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
-        if self.leader_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("leaderId", ToString::to_string(&self.leader_id).as_str())?;
         }
-        if self.raft_term != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("raftTerm", ToString::to_string(&self.raft_term).as_str())?;
         }
-        if self.applied_index != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("appliedIndex", ToString::to_string(&self.applied_index).as_str())?;
         }
-        if !self.root_pin.is_empty() {
+        if true {
             struct_ser.serialize_field("rootPin", &self.root_pin)?;
         }
         if let Some(v) = self.server_time.as_ref() {
             struct_ser.serialize_field("serverTime", v)?;
         }
-        if !self.nodes.is_empty() {
+        if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
         }
-        if self.connected_agents != 0 {
+        if true {
             struct_ser.serialize_field("connectedAgents", &self.connected_agents)?;
         }
-        if self.tokens_live != 0 {
+        if true {
             struct_ser.serialize_field("tokensLive", &self.tokens_live)?;
         }
-        if !self.certificates.is_empty() {
+        if true {
             struct_ser.serialize_field("certificates", &self.certificates)?;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
-        if !self.servers.is_empty() {
+        if true {
             struct_ser.serialize_field("servers", &self.servers)?;
         }
-        if !self.root_certificate.is_empty() {
+        if true {
             struct_ser.serialize_field("rootCertificate", &self.root_certificate)?;
         }
-        if self.stale {
+        if true {
             struct_ser.serialize_field("stale", &self.stale)?;
         }
-        if !self.boot_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("bootUrls", &self.boot_urls)?;
         }
         if let Some(v) = self.boot.as_ref() {
             struct_ser.serialize_field("boot", v)?;
         }
-        if self.state_version != 0 {
+        if true {
             struct_ser.serialize_field("stateVersion", &self.state_version)?;
         }
-        if !self.upgrade.is_empty() {
+        if true {
             struct_ser.serialize_field("upgrade", &self.upgrade)?;
         }
-        if self.role != 0 {
+        if true {
             let v = UserRole::try_from(self.role)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
             struct_ser.serialize_field("role", &v)?;
         }
-        if !self.rollback.is_empty() {
+        if true {
             struct_ser.serialize_field("rollback", &self.rollback)?;
         }
-        if !self.full_networks.is_empty() {
+        if true {
             struct_ser.serialize_field("fullNetworks", &self.full_networks)?;
         }
         if let Some(v) = self.backups.as_ref() {
             struct_ser.serialize_field("backups", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("userClusters", &self.user_clusters)?;
         }
         struct_ser.end()
     }
@@ -20448,6 +20937,8 @@ impl<'de> serde::Deserialize<'de> for Status {
             "full_networks",
             "fullNetworks",
             "backups",
+            "user_clusters",
+            "userClusters",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -20478,6 +20969,7 @@ impl<'de> serde::Deserialize<'de> for Status {
             Rollback,
             FullNetworks,
             Backups,
+            UserClusters,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -20525,6 +21017,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                             "rollback" => Ok(GeneratedField::Rollback),
                             "fullNetworks" | "full_networks" => Ok(GeneratedField::FullNetworks),
                             "backups" => Ok(GeneratedField::Backups),
+                            "userClusters" | "user_clusters" => Ok(GeneratedField::UserClusters),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -20570,6 +21063,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                 let mut rollback__ = None;
                 let mut full_networks__ = None;
                 let mut backups__ = None;
+                let mut user_clusters__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Fleet => {
@@ -20742,6 +21236,12 @@ impl<'de> serde::Deserialize<'de> for Status {
                             }
                             backups__ = map_.next_value()?;
                         }
+                        GeneratedField::UserClusters => {
+                            if user_clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userClusters"));
+                            }
+                            user_clusters__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Status {
@@ -20771,6 +21271,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                     rollback: rollback__.unwrap_or_default(),
                     full_networks: full_networks__.unwrap_or_default(),
                     backups: backups__,
+                    user_clusters: user_clusters__.unwrap_or_default(),
                 })
             }
         }
@@ -20785,37 +21286,37 @@ impl serde::Serialize for StepStatus {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.state != 0 {
+        if true {
             len += 1;
         }
-        if !self.phase.is_empty() {
+        if true {
             len += 1;
         }
-        if self.elapsed_ms != 0 {
+        if true {
             len += 1;
         }
-        if self.started.is_some() {
+        if true {
             len += 1;
         }
-        if self.finished.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.StepStatus", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if self.state != 0 {
+        if true {
             let v = step_status::State::try_from(self.state)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
             struct_ser.serialize_field("state", &v)?;
         }
-        if !self.phase.is_empty() {
+        if true {
             struct_ser.serialize_field("phase", &self.phase)?;
         }
-        if self.elapsed_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("elapsedMs", ToString::to_string(&self.elapsed_ms).as_str())?;
@@ -21051,37 +21552,37 @@ impl serde::Serialize for StoredBackup {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.destination.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.taken.is_some() {
+        if true {
             len += 1;
         }
-        if self.bytes != 0 {
+        if true {
             len += 1;
         }
-        if !self.sha256.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.StoredBackup", len)?;
-        if !self.destination.is_empty() {
+        if true {
             struct_ser.serialize_field("destination", &self.destination)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
         if let Some(v) = self.taken.as_ref() {
             struct_ser.serialize_field("taken", v)?;
         }
-        if self.bytes != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("bytes", ToString::to_string(&self.bytes).as_str())?;
         }
-        if !self.sha256.is_empty() {
+        if true {
             struct_ser.serialize_field("sha256", &self.sha256)?;
         }
         struct_ser.end()
@@ -21214,35 +21715,35 @@ impl serde::Serialize for SubmitJobRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.argument.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.after.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SubmitJobRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if !self.argument.is_empty() {
+        if true {
             struct_ser.serialize_field("argument", &self.argument)?;
         }
-        if !self.after.is_empty() {
+        if true {
             struct_ser.serialize_field("after", &self.after)?;
         }
         struct_ser.end()
@@ -21374,17 +21875,17 @@ impl serde::Serialize for Synced {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.revision.is_empty() {
+        if true {
             len += 1;
         }
-        if self.stale {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Synced", len)?;
-        if !self.revision.is_empty() {
+        if true {
             struct_ser.serialize_field("revision", &self.revision)?;
         }
-        if self.stale {
+        if true {
             struct_ser.serialize_field("stale", &self.stale)?;
         }
         struct_ser.end()
@@ -21482,23 +21983,23 @@ impl serde::Serialize for TakeBackupRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.recipient.is_empty() {
+        if true {
             len += 1;
         }
-        if self.with_snapshots {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeBackupRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.recipient.is_empty() {
+        if true {
             struct_ser.serialize_field("recipient", &self.recipient)?;
         }
-        if self.with_snapshots {
+        if true {
             struct_ser.serialize_field("withSnapshots", &self.with_snapshots)?;
         }
         struct_ser.end()
@@ -21609,23 +22110,23 @@ impl serde::Serialize for TakeEtcdSnapshotRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node.is_empty() {
+        if true {
             len += 1;
         }
-        if self.without_quorum {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeEtcdSnapshotRequest", len)?;
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.node.is_empty() {
+        if true {
             struct_ser.serialize_field("node", &self.node)?;
         }
-        if self.without_quorum {
+        if true {
             struct_ser.serialize_field("withoutQuorum", &self.without_quorum)?;
         }
         struct_ser.end()
@@ -21735,11 +22236,11 @@ impl serde::Serialize for TakeRaftSnapshotRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeRaftSnapshotRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
         struct_ser.end()
@@ -21827,19 +22328,19 @@ impl serde::Serialize for TakeRaftSnapshotResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.server_id != 0 {
+        if true {
             len += 1;
         }
-        if self.snapshot_index != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TakeRaftSnapshotResponse", len)?;
-        if self.server_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
-        if self.snapshot_index != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("snapshotIndex", ToString::to_string(&self.snapshot_index).as_str())?;
@@ -21945,62 +22446,62 @@ impl serde::Serialize for Token {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.pool.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.role.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.created.is_some() {
+        if true {
             len += 1;
         }
-        if self.expires.is_some() {
+        if true {
             len += 1;
         }
-        if self.uses_left != 0 {
+        if true {
             len += 1;
         }
-        if self.uses != 0 {
+        if true {
             len += 1;
         }
-        if self.state != 0 {
+        if true {
             len += 1;
         }
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.selector.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.in_cluster.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Token", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.pool.is_empty() {
+        if true {
             struct_ser.serialize_field("pool", &self.pool)?;
         }
-        if !self.role.is_empty() {
+        if true {
             struct_ser.serialize_field("role", &self.role)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
         if let Some(v) = self.created.as_ref() {
@@ -22009,27 +22510,27 @@ impl serde::Serialize for Token {
         if let Some(v) = self.expires.as_ref() {
             struct_ser.serialize_field("expires", v)?;
         }
-        if self.uses_left != 0 {
+        if true {
             struct_ser.serialize_field("usesLeft", &self.uses_left)?;
         }
-        if self.uses != 0 {
+        if true {
             struct_ser.serialize_field("uses", &self.uses)?;
         }
-        if self.state != 0 {
+        if true {
             let v = token::State::try_from(self.state)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
             struct_ser.serialize_field("state", &v)?;
         }
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if !self.node_id.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeId", &self.node_id)?;
         }
-        if !self.selector.is_empty() {
+        if true {
             struct_ser.serialize_field("selector", &self.selector)?;
         }
-        if !self.in_cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("inCluster", &self.in_cluster)?;
         }
         struct_ser.end()
@@ -22359,12 +22860,18 @@ impl serde::Serialize for TokenList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TokenList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -22377,11 +22884,14 @@ impl<'de> serde::Deserialize<'de> for TokenList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -22404,6 +22914,7 @@ impl<'de> serde::Deserialize<'de> for TokenList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -22424,6 +22935,7 @@ impl<'de> serde::Deserialize<'de> for TokenList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -22432,10 +22944,17 @@ impl<'de> serde::Deserialize<'de> for TokenList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(TokenList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -22450,25 +22969,25 @@ impl serde::Serialize for TransferLeaderRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.server != 0 {
+        if true {
             len += 1;
         }
-        if self.from != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TransferLeaderRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if self.server != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("server", ToString::to_string(&self.server).as_str())?;
         }
-        if self.from != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("from", ToString::to_string(&self.from).as_str())?;
@@ -22584,19 +23103,19 @@ impl serde::Serialize for TransferLeaderResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.leader_id != 0 {
+        if true {
             len += 1;
         }
-        if self.raft_term != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.TransferLeaderResponse", len)?;
-        if self.leader_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("leaderId", ToString::to_string(&self.leader_id).as_str())?;
         }
-        if self.raft_term != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("raftTerm", ToString::to_string(&self.raft_term).as_str())?;
@@ -22702,26 +23221,26 @@ impl serde::Serialize for UpgradeClusterRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.request_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.releases.is_empty() {
+        if true {
             len += 1;
         }
-        if self.options.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradeClusterRequest", len)?;
-        if !self.request_id.is_empty() {
+        if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if !self.releases.is_empty() {
+        if true {
             struct_ser.serialize_field("releases", &self.releases)?;
         }
         if let Some(v) = self.options.as_ref() {
@@ -22837,6 +23356,166 @@ impl<'de> serde::Deserialize<'de> for UpgradeClusterRequest {
         deserializer.deserialize_struct("muster.admin.v1.UpgradeClusterRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for UpgradeFile {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradeFile", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        if true {
+            struct_ser.serialize_field("sha256", &self.sha256)?;
+        }
+        if true {
+            struct_ser.serialize_field("architecture", &self.architecture)?;
+        }
+        if true {
+            struct_ser.serialize_field("controlPlanesOnly", &self.control_planes_only)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for UpgradeFile {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "url",
+            "sha256",
+            "architecture",
+            "control_planes_only",
+            "controlPlanesOnly",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Url,
+            Sha256,
+            Architecture,
+            ControlPlanesOnly,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "url" => Ok(GeneratedField::Url),
+                            "sha256" => Ok(GeneratedField::Sha256),
+                            "architecture" => Ok(GeneratedField::Architecture),
+                            "controlPlanesOnly" | "control_planes_only" => Ok(GeneratedField::ControlPlanesOnly),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = UpgradeFile;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.UpgradeFile")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<UpgradeFile, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut url__ = None;
+                let mut sha256__ = None;
+                let mut architecture__ = None;
+                let mut control_planes_only__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Sha256 => {
+                            if sha256__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sha256"));
+                            }
+                            sha256__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Architecture => {
+                            if architecture__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("architecture"));
+                            }
+                            architecture__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ControlPlanesOnly => {
+                            if control_planes_only__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("controlPlanesOnly"));
+                            }
+                            control_planes_only__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(UpgradeFile {
+                    name: name__.unwrap_or_default(),
+                    url: url__.unwrap_or_default(),
+                    sha256: sha256__.unwrap_or_default(),
+                    architecture: architecture__.unwrap_or_default(),
+                    control_planes_only: control_planes_only__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.UpgradeFile", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for UpgradeRelease {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -22845,18 +23524,18 @@ impl serde::Serialize for UpgradeRelease {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.files_json.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradeRelease", len)?;
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if !self.files_json.is_empty() {
-            struct_ser.serialize_field("filesJson", &self.files_json)?;
+        if true {
+            struct_ser.serialize_field("files", &self.files)?;
         }
         struct_ser.end()
     }
@@ -22869,14 +23548,13 @@ impl<'de> serde::Deserialize<'de> for UpgradeRelease {
     {
         const FIELDS: &[&str] = &[
             "version",
-            "files_json",
-            "filesJson",
+            "files",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Version,
-            FilesJson,
+            Files,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -22899,7 +23577,7 @@ impl<'de> serde::Deserialize<'de> for UpgradeRelease {
                     {
                         match value {
                             "version" => Ok(GeneratedField::Version),
-                            "filesJson" | "files_json" => Ok(GeneratedField::FilesJson),
+                            "files" => Ok(GeneratedField::Files),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -22920,7 +23598,7 @@ impl<'de> serde::Deserialize<'de> for UpgradeRelease {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut version__ = None;
-                let mut files_json__ = None;
+                let mut files__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Version => {
@@ -22929,17 +23607,17 @@ impl<'de> serde::Deserialize<'de> for UpgradeRelease {
                             }
                             version__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::FilesJson => {
-                            if files_json__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("filesJson"));
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
                             }
-                            files_json__ = Some(map_.next_value()?);
+                            files__ = Some(map_.next_value()?);
                         }
                     }
                 }
                 Ok(UpgradeRelease {
                     version: version__.unwrap_or_default(),
-                    files_json: files_json__.unwrap_or_default(),
+                    files: files__.unwrap_or_default(),
                 })
             }
         }
@@ -22954,37 +23632,43 @@ impl serde::Serialize for User {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if self.role != 0 {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
-        if self.added.is_some() {
+        if true {
             len += 1;
         }
-        if self.revoked.is_some() {
+        if true {
             len += 1;
         }
-        if !self.grants.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster_certificates.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.User", len)?;
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if self.role != 0 {
+        if true {
             let v = UserRole::try_from(self.role)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.role)))?;
             struct_ser.serialize_field("role", &v)?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
         if let Some(v) = self.added.as_ref() {
@@ -22993,11 +23677,17 @@ impl serde::Serialize for User {
         if let Some(v) = self.revoked.as_ref() {
             struct_ser.serialize_field("revoked", v)?;
         }
-        if !self.grants.is_empty() {
+        if true {
             struct_ser.serialize_field("grants", &self.grants)?;
         }
-        if !self.cluster_certificates.is_empty() {
+        if true {
             struct_ser.serialize_field("clusterCertificates", &self.cluster_certificates)?;
+        }
+        if true {
+            struct_ser.serialize_field("clusters", &self.clusters)?;
+        }
+        if let Some(v) = self.expires.as_ref() {
+            struct_ser.serialize_field("expires", v)?;
         }
         struct_ser.end()
     }
@@ -23018,6 +23708,8 @@ impl<'de> serde::Deserialize<'de> for User {
             "grants",
             "cluster_certificates",
             "clusterCertificates",
+            "clusters",
+            "expires",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -23029,6 +23721,8 @@ impl<'de> serde::Deserialize<'de> for User {
             Revoked,
             Grants,
             ClusterCertificates,
+            Clusters,
+            Expires,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -23057,6 +23751,8 @@ impl<'de> serde::Deserialize<'de> for User {
                             "revoked" => Ok(GeneratedField::Revoked),
                             "grants" => Ok(GeneratedField::Grants),
                             "clusterCertificates" | "cluster_certificates" => Ok(GeneratedField::ClusterCertificates),
+                            "clusters" => Ok(GeneratedField::Clusters),
+                            "expires" => Ok(GeneratedField::Expires),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -23083,6 +23779,8 @@ impl<'de> serde::Deserialize<'de> for User {
                 let mut revoked__ = None;
                 let mut grants__ = None;
                 let mut cluster_certificates__ = None;
+                let mut clusters__ = None;
+                let mut expires__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Name => {
@@ -23127,6 +23825,18 @@ impl<'de> serde::Deserialize<'de> for User {
                             }
                             cluster_certificates__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Clusters => {
+                            if clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusters"));
+                            }
+                            clusters__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Expires => {
+                            if expires__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("expires"));
+                            }
+                            expires__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(User {
@@ -23137,6 +23847,8 @@ impl<'de> serde::Deserialize<'de> for User {
                     revoked: revoked__,
                     grants: grants__.unwrap_or_default(),
                     cluster_certificates: cluster_certificates__.unwrap_or_default(),
+                    clusters: clusters__.unwrap_or_default(),
+                    expires: expires__,
                 })
             }
         }
@@ -23151,14 +23863,14 @@ impl serde::Serialize for UserCertificate {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.chain_der.is_empty() {
+        if true {
             len += 1;
         }
-        if self.not_after.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UserCertificate", len)?;
-        if !self.chain_der.is_empty() {
+        if true {
             struct_ser.serialize_field("chainDer", &self.chain_der.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
         }
         if let Some(v) = self.not_after.as_ref() {
@@ -23264,12 +23976,18 @@ impl serde::Serialize for UserList {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.items.is_empty() {
+        if true {
+            len += 1;
+        }
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UserList", len)?;
-        if !self.items.is_empty() {
+        if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -23282,11 +24000,14 @@ impl<'de> serde::Deserialize<'de> for UserList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -23309,6 +24030,7 @@ impl<'de> serde::Deserialize<'de> for UserList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -23329,6 +24051,7 @@ impl<'de> serde::Deserialize<'de> for UserList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -23337,10 +24060,17 @@ impl<'de> serde::Deserialize<'de> for UserList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(UserList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -23432,30 +24162,30 @@ impl serde::Serialize for WatchRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.kinds.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.revision.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.nodes.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.WatchRequest", len)?;
-        if !self.kinds.is_empty() {
+        if true {
             let v = self.kinds.iter().cloned().map(|v| {
                 Kind::try_from(v)
                     .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", v)))
                 }).collect::<std::result::Result<Vec<_>, _>>()?;
             struct_ser.serialize_field("kinds", &v)?;
         }
-        if !self.revision.is_empty() {
+        if true {
             struct_ser.serialize_field("revision", &self.revision)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
         if let Some(v) = self.nodes.as_ref() {

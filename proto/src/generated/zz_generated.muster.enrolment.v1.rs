@@ -85,7 +85,7 @@ pub struct TokenProof {
     pub signature: ::prost::alloc::vec::Vec<u8>,
 }
 /// The data that a machine signs with its identity key.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Statement {
     #[prost(bytes = "vec", tag = "1")]
     pub nonce: ::prost::alloc::vec::Vec<u8>,

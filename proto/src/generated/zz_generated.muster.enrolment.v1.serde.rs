@@ -6,19 +6,19 @@ impl serde::Serialize for Challenge {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.nonce.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Challenge", len)?;
-        if !self.nonce.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("nonce", pbjson::private::base64::encode(&self.nonce).as_str())?;
         }
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
         struct_ser.end()
@@ -118,27 +118,27 @@ impl serde::Serialize for DeviceKeyProof {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.public_key.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.signature.is_empty() {
+        if true {
             len += 1;
         }
-        if self.in_firmware {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.DeviceKeyProof", len)?;
-        if !self.public_key.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("publicKey", pbjson::private::base64::encode(&self.public_key).as_str())?;
         }
-        if !self.signature.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
         }
-        if self.in_firmware {
+        if true {
             struct_ser.serialize_field("inFirmware", &self.in_firmware)?;
         }
         struct_ser.end()
@@ -510,17 +510,17 @@ impl serde::Serialize for Hello {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.agent_version.is_empty() {
+        if true {
             len += 1;
         }
-        if self.protocol != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Hello", len)?;
-        if !self.agent_version.is_empty() {
+        if true {
             struct_ser.serialize_field("agentVersion", &self.agent_version)?;
         }
-        if self.protocol != 0 {
+        if true {
             struct_ser.serialize_field("protocol", &self.protocol)?;
         }
         struct_ser.end()
@@ -621,57 +621,57 @@ impl serde::Serialize for Issued {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.certificate_chain.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.fleet_root.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.previous_root.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Issued", len)?;
-        if !self.node_id.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeId", &self.node_id)?;
         }
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
-        if !self.certificate_chain.is_empty() {
+        if true {
             struct_ser.serialize_field("certificateChain", &self.certificate_chain.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
         }
-        if !self.fleet_root.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("fleetRoot", pbjson::private::base64::encode(&self.fleet_root).as_str())?;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
-        if !self.previous_root.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("previousRoot", pbjson::private::base64::encode(&self.previous_root).as_str())?;
@@ -987,25 +987,25 @@ impl serde::Serialize for KnownServer {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.id != 0 {
+        if true {
             len += 1;
         }
-        if !self.peer_address.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.KnownServer", len)?;
-        if self.id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("id", ToString::to_string(&self.id).as_str())?;
         }
-        if !self.peer_address.is_empty() {
+        if true {
             struct_ser.serialize_field("peerAddress", &self.peer_address)?;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
         struct_ser.end()
@@ -1118,23 +1118,23 @@ impl serde::Serialize for Pending {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node_id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Pending", len)?;
-        if !self.node_id.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeId", &self.node_id)?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
         struct_ser.end()
@@ -1361,22 +1361,22 @@ impl serde::Serialize for Proof {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.statement.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.signature.is_empty() {
+        if true {
             len += 1;
         }
-        if self.token.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Proof", len)?;
-        if !self.statement.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("statement", pbjson::private::base64::encode(&self.statement).as_str())?;
         }
-        if !self.signature.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;
@@ -1494,25 +1494,25 @@ impl serde::Serialize for Refused {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.reason != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.retryable {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Refused", len)?;
-        if self.reason != 0 {
+        if true {
             let v = refused::Reason::try_from(self.reason)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.reason)))?;
             struct_ser.serialize_field("reason", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if self.retryable {
+        if true {
             struct_ser.serialize_field("retryable", &self.retryable)?;
         }
         struct_ser.end()
@@ -1770,47 +1770,47 @@ impl serde::Serialize for ServerAdmitted {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.server_id != 0 {
+        if true {
             len += 1;
         }
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.certificate_chain.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.fleet_root.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.intermediates.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.servers.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerAdmitted", len)?;
-        if self.server_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
-        if !self.certificate_chain.is_empty() {
+        if true {
             struct_ser.serialize_field("certificateChain", &self.certificate_chain.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
         }
-        if !self.fleet_root.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("fleetRoot", pbjson::private::base64::encode(&self.fleet_root).as_str())?;
         }
-        if !self.intermediates.is_empty() {
+        if true {
             let v: std::collections::HashMap<_, _> = self.intermediates.iter()
                 .map(|(k, v)| (k, pbjson::private::base64::encode(v))).collect();
             struct_ser.serialize_field("intermediates", &v)?;
         }
-        if !self.servers.is_empty() {
+        if true {
             struct_ser.serialize_field("servers", &self.servers)?;
         }
         struct_ser.end()
@@ -1965,19 +1965,19 @@ impl serde::Serialize for ServerPending {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.server_id != 0 {
+        if true {
             len += 1;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerPending", len)?;
-        if self.server_id != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
-        if !self.key_fingerprint.is_empty() {
+        if true {
             struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
         struct_ser.end()
@@ -2079,71 +2079,71 @@ impl serde::Serialize for ServerStatement {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.nonce.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.sealing_public_key.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.peer_address.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.user_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.version.is_empty() {
+        if true {
             len += 1;
         }
-        if self.max_state_version != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.ServerStatement", len)?;
-        if !self.nonce.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("nonce", pbjson::private::base64::encode(&self.nonce).as_str())?;
         }
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
         }
-        if !self.sealing_public_key.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("sealingPublicKey", pbjson::private::base64::encode(&self.sealing_public_key).as_str())?;
         }
-        if !self.peer_address.is_empty() {
+        if true {
             struct_ser.serialize_field("peerAddress", &self.peer_address)?;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
         }
-        if !self.user_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("userUrls", &self.user_urls)?;
         }
-        if !self.version.is_empty() {
+        if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
-        if self.max_state_version != 0 {
+        if true {
             struct_ser.serialize_field("maxStateVersion", &self.max_state_version)?;
         }
         struct_ser.end()
@@ -2344,42 +2344,42 @@ impl serde::Serialize for Statement {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.nonce.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.sealing_public_key.is_empty() {
+        if true {
             len += 1;
         }
-        if self.facts.is_some() {
+        if true {
             len += 1;
         }
-        if !self.certificate.is_empty() {
+        if true {
             len += 1;
         }
-        if self.device_key.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Statement", len)?;
-        if !self.nonce.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("nonce", pbjson::private::base64::encode(&self.nonce).as_str())?;
         }
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
         }
-        if !self.sealing_public_key.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("sealingPublicKey", pbjson::private::base64::encode(&self.sealing_public_key).as_str())?;
@@ -2387,7 +2387,7 @@ impl serde::Serialize for Statement {
         if let Some(v) = self.facts.as_ref() {
             struct_ser.serialize_field("facts", v)?;
         }
-        if !self.certificate.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("certificate", pbjson::private::base64::encode(&self.certificate).as_str())?;
@@ -2556,17 +2556,17 @@ impl serde::Serialize for Superseded {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.node_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.removed_ms != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Superseded", len)?;
-        if !self.node_id.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeId", &self.node_id)?;
         }
-        if self.removed_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("removedMs", ToString::to_string(&self.removed_ms).as_str())?;
@@ -2670,25 +2670,25 @@ impl serde::Serialize for TokenProof {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.public_key.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.signature.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.TokenProof", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.public_key.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("publicKey", pbjson::private::base64::encode(&self.public_key).as_str())?;
         }
-        if !self.signature.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("signature", pbjson::private::base64::encode(&self.signature).as_str())?;

@@ -90,7 +90,7 @@ pub mod server_message {
 /// response.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Probe {}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Hello {
     #[prost(string, tag = "1")]
     pub agent_version: ::prost::alloc::string::String,
@@ -172,10 +172,9 @@ pub struct Instruction {
     /// The IDs of removed servers, which the agent must never contact again.
     #[prost(uint64, repeated, tag = "11")]
     pub removed_servers: ::prost::alloc::vec::Vec<u64>,
-    /// The inputs of the preflight checks, sent until the join is complete. This is a JSON object with
-    /// the fields of `Requirements` in proto/cluster/src/requirements.rs, and contains no secrets.
-    #[prost(string, tag = "12")]
-    pub requirements_json: ::prost::alloc::string::String,
+    /// The inputs of the preflight checks, sent until the join is complete.
+    #[prost(message, optional, tag = "12")]
+    pub requirements: ::core::option::Option<super::super::job::v1::Requirements>,
     /// Whether the node has no device key and its pool allows one in firmware variables. A machine
     /// without a TPM then creates one and proves it in a renewal.
     #[prost(bool, tag = "38")]
@@ -183,13 +182,12 @@ pub struct Instruction {
     /// Whether the agent should keep one idle Tunnel call open. Set for joined control plane nodes.
     #[prost(bool, tag = "39")]
     pub wants_tunnel: bool,
-    /// The virtual IPs that this node must run keepalived for: a JSON array of `Instance` in
-    /// proto/cluster/src/virtual_ip.rs. Empty if there are none.
-    #[prost(string, tag = "45")]
-    pub virtual_ips_json: ::prost::alloc::string::String,
+    /// The virtual IPs that this node must run keepalived for.
+    #[prost(message, repeated, tag = "45")]
+    pub virtual_ips: ::prost::alloc::vec::Vec<super::super::job::v1::VirtualIp>,
 }
 /// One job: a join step, a task started by a server, or a job requested by a user.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Step {
     /// An opaque ID. A join step's ID, such as "init", "join" or "ready", is unique within the
     /// attempt. Other IDs, such as "job-17", are never reused.
@@ -212,10 +210,34 @@ pub struct Step {
     /// The timeout in milliseconds, after which the job is stopped and reported as failed.
     #[prost(uint64, tag = "6")]
     pub limit_ms: u64,
-    /// The job's non-secret input. It is usually JSON, or the user's argument for a user-requested
-    /// job.
-    #[prost(string, tag = "8")]
-    pub argument: ::prost::alloc::string::String,
+    /// The job's non-secret input, if it has one. Agents ignore unknown fields, so a field that must not be
+    /// ignored needs a new job kind.
+    #[prost(oneof = "step::Argument", tags = "8, 9, 10, 11, 12, 13, 14")]
+    pub argument: ::core::option::Option<step::Argument>,
+}
+/// Nested message and enum types in `Step`.
+pub mod step {
+    /// The job's non-secret input, if it has one. Agents ignore unknown fields, so a field that must not be
+    /// ignored needs a new job kind.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Argument {
+        /// For reboot, the boot ID to leave. For a removal, "remove-member" or "external-etcd". For a
+        /// user-requested job, the user's argument.
+        #[prost(string, tag = "8")]
+        Text(::prost::alloc::string::String),
+        #[prost(message, tag = "9")]
+        Update(super::super::super::job::v1::UpdateTarget),
+        #[prost(message, tag = "10")]
+        Restore(super::super::super::job::v1::RestoreTarget),
+        #[prost(message, tag = "11")]
+        Snapshot(super::super::super::job::v1::SnapshotJob),
+        #[prost(message, tag = "12")]
+        Renewal(super::super::super::job::v1::RenewalSettings),
+        #[prost(message, tag = "13")]
+        Machine(super::super::super::job::v1::MachineSettings),
+        #[prost(message, tag = "14")]
+        VirtualIp(super::super::super::job::v1::VirtualIpRequirement),
+    }
 }
 /// A message encrypted with HPKE (DHKEM X25519, HKDF-SHA256, AES-256-GCM). The context is a
 /// serialized SealContext.

@@ -182,35 +182,35 @@ impl serde::Serialize for EtcdMember {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.peer_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if self.learner {
+        if true {
             len += 1;
         }
-        if self.started {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.EtcdMember", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.name.is_empty() {
+        if true {
             struct_ser.serialize_field("name", &self.name)?;
         }
-        if !self.peer_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("peerUrls", &self.peer_urls)?;
         }
-        if self.learner {
+        if true {
             struct_ser.serialize_field("learner", &self.learner)?;
         }
-        if self.started {
+        if true {
             struct_ser.serialize_field("started", &self.started)?;
         }
         struct_ser.end()
@@ -342,17 +342,17 @@ impl serde::Serialize for EtcdMembers {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.members.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.self_id.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.EtcdMembers", len)?;
-        if !self.members.is_empty() {
+        if true {
             struct_ser.serialize_field("members", &self.members)?;
         }
-        if !self.self_id.is_empty() {
+        if true {
             struct_ser.serialize_field("selfId", &self.self_id)?;
         }
         struct_ser.end()
@@ -451,23 +451,23 @@ impl serde::Serialize for Failure {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.cause.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.clean {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Failure", len)?;
-        if !self.cause.is_empty() {
+        if true {
             struct_ser.serialize_field("cause", &self.cause)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if self.clean {
+        if true {
             struct_ser.serialize_field("clean", &self.clean)?;
         }
         struct_ser.end()
@@ -576,31 +576,31 @@ impl serde::Serialize for File {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.path.is_empty() {
+        if true {
             len += 1;
         }
-        if self.mode != 0 {
+        if true {
             len += 1;
         }
-        if !self.content.is_empty() {
+        if true {
             len += 1;
         }
-        if self.transient {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.File", len)?;
-        if !self.path.is_empty() {
+        if true {
             struct_ser.serialize_field("path", &self.path)?;
         }
-        if self.mode != 0 {
+        if true {
             struct_ser.serialize_field("mode", &self.mode)?;
         }
-        if !self.content.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("content", pbjson::private::base64::encode(&self.content).as_str())?;
         }
-        if self.transient {
+        if true {
             struct_ser.serialize_field("transient", &self.transient)?;
         }
         struct_ser.end()
@@ -795,11 +795,11 @@ impl serde::Serialize for Goodbye {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.finished {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Goodbye", len)?;
-        if self.finished {
+        if true {
             struct_ser.serialize_field("finished", &self.finished)?;
         }
         struct_ser.end()
@@ -886,38 +886,38 @@ impl serde::Serialize for Hello {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.agent_version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.boot_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.facts.is_some() {
+        if true {
             len += 1;
         }
-        if self.preflight.is_some() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if self.simulated {
+        if true {
             len += 1;
         }
-        if self.instance != 0 {
+        if true {
             len += 1;
         }
-        if !self.job_kinds.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.log_position.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Hello", len)?;
-        if !self.agent_version.is_empty() {
+        if true {
             struct_ser.serialize_field("agentVersion", &self.agent_version)?;
         }
-        if !self.boot_id.is_empty() {
+        if true {
             struct_ser.serialize_field("bootId", &self.boot_id)?;
         }
         if let Some(v) = self.facts.as_ref() {
@@ -926,23 +926,23 @@ impl serde::Serialize for Hello {
         if let Some(v) = self.preflight.as_ref() {
             struct_ser.serialize_field("preflight", v)?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
-        if self.simulated {
+        if true {
             struct_ser.serialize_field("simulated", &self.simulated)?;
         }
-        if self.instance != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("instance", ToString::to_string(&self.instance).as_str())?;
         }
-        if !self.job_kinds.is_empty() {
+        if true {
             struct_ser.serialize_field("jobKinds", &self.job_kinds)?;
         }
-        if !self.log_position.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("logPosition", pbjson::private::base64::encode(&self.log_position).as_str())?;
@@ -1129,100 +1129,100 @@ impl serde::Serialize for Instruction {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.revision != 0 {
+        if true {
             len += 1;
         }
-        if self.attempt != 0 {
+        if true {
             len += 1;
         }
-        if !self.node_name.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.cluster.is_empty() {
+        if true {
             len += 1;
         }
-        if self.phase != 0 {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if self.hold {
+        if true {
             len += 1;
         }
-        if !self.steps.is_empty() {
+        if true {
             len += 1;
         }
-        if self.complete {
+        if true {
             len += 1;
         }
-        if !self.kubernetes_version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.removed_servers.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.requirements_json.is_empty() {
+        if true {
             len += 1;
         }
-        if self.wants_firmware_key {
+        if true {
             len += 1;
         }
-        if self.wants_tunnel {
+        if true {
             len += 1;
         }
-        if !self.virtual_ips_json.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Instruction", len)?;
-        if self.revision != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
         }
-        if self.attempt != 0 {
+        if true {
             struct_ser.serialize_field("attempt", &self.attempt)?;
         }
-        if !self.node_name.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeName", &self.node_name)?;
         }
-        if !self.cluster.is_empty() {
+        if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
         }
-        if self.phase != 0 {
+        if true {
             let v = super::super::enrolment::v1::Phase::try_from(self.phase)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.phase)))?;
             struct_ser.serialize_field("phase", &v)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if self.hold {
+        if true {
             struct_ser.serialize_field("hold", &self.hold)?;
         }
-        if !self.steps.is_empty() {
+        if true {
             struct_ser.serialize_field("steps", &self.steps)?;
         }
-        if self.complete {
+        if true {
             struct_ser.serialize_field("complete", &self.complete)?;
         }
-        if !self.kubernetes_version.is_empty() {
+        if true {
             struct_ser.serialize_field("kubernetesVersion", &self.kubernetes_version)?;
         }
-        if !self.removed_servers.is_empty() {
+        if true {
             struct_ser.serialize_field("removedServers", &self.removed_servers.iter().map(ToString::to_string).collect::<Vec<_>>())?;
         }
-        if !self.requirements_json.is_empty() {
-            struct_ser.serialize_field("requirementsJson", &self.requirements_json)?;
+        if let Some(v) = self.requirements.as_ref() {
+            struct_ser.serialize_field("requirements", v)?;
         }
-        if self.wants_firmware_key {
+        if true {
             struct_ser.serialize_field("wantsFirmwareKey", &self.wants_firmware_key)?;
         }
-        if self.wants_tunnel {
+        if true {
             struct_ser.serialize_field("wantsTunnel", &self.wants_tunnel)?;
         }
-        if !self.virtual_ips_json.is_empty() {
-            struct_ser.serialize_field("virtualIpsJson", &self.virtual_ips_json)?;
+        if true {
+            struct_ser.serialize_field("virtualIps", &self.virtual_ips)?;
         }
         struct_ser.end()
     }
@@ -1248,14 +1248,13 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             "kubernetesVersion",
             "removed_servers",
             "removedServers",
-            "requirements_json",
-            "requirementsJson",
+            "requirements",
             "wants_firmware_key",
             "wantsFirmwareKey",
             "wants_tunnel",
             "wantsTunnel",
-            "virtual_ips_json",
-            "virtualIpsJson",
+            "virtual_ips",
+            "virtualIps",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1271,10 +1270,10 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             Complete,
             KubernetesVersion,
             RemovedServers,
-            RequirementsJson,
+            Requirements,
             WantsFirmwareKey,
             WantsTunnel,
-            VirtualIpsJson,
+            VirtualIps,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1307,10 +1306,10 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             "complete" => Ok(GeneratedField::Complete),
                             "kubernetesVersion" | "kubernetes_version" => Ok(GeneratedField::KubernetesVersion),
                             "removedServers" | "removed_servers" => Ok(GeneratedField::RemovedServers),
-                            "requirementsJson" | "requirements_json" => Ok(GeneratedField::RequirementsJson),
+                            "requirements" => Ok(GeneratedField::Requirements),
                             "wantsFirmwareKey" | "wants_firmware_key" => Ok(GeneratedField::WantsFirmwareKey),
                             "wantsTunnel" | "wants_tunnel" => Ok(GeneratedField::WantsTunnel),
-                            "virtualIpsJson" | "virtual_ips_json" => Ok(GeneratedField::VirtualIpsJson),
+                            "virtualIps" | "virtual_ips" => Ok(GeneratedField::VirtualIps),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1341,10 +1340,10 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                 let mut complete__ = None;
                 let mut kubernetes_version__ = None;
                 let mut removed_servers__ = None;
-                let mut requirements_json__ = None;
+                let mut requirements__ = None;
                 let mut wants_firmware_key__ = None;
                 let mut wants_tunnel__ = None;
-                let mut virtual_ips_json__ = None;
+                let mut virtual_ips__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Revision => {
@@ -1420,11 +1419,11 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                                     .into_iter().map(|x| x.0).collect())
                             ;
                         }
-                        GeneratedField::RequirementsJson => {
-                            if requirements_json__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requirementsJson"));
+                        GeneratedField::Requirements => {
+                            if requirements__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requirements"));
                             }
-                            requirements_json__ = Some(map_.next_value()?);
+                            requirements__ = map_.next_value()?;
                         }
                         GeneratedField::WantsFirmwareKey => {
                             if wants_firmware_key__.is_some() {
@@ -1438,11 +1437,11 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             }
                             wants_tunnel__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::VirtualIpsJson => {
-                            if virtual_ips_json__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("virtualIpsJson"));
+                        GeneratedField::VirtualIps => {
+                            if virtual_ips__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("virtualIps"));
                             }
-                            virtual_ips_json__ = Some(map_.next_value()?);
+                            virtual_ips__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -1458,10 +1457,10 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                     complete: complete__.unwrap_or_default(),
                     kubernetes_version: kubernetes_version__.unwrap_or_default(),
                     removed_servers: removed_servers__.unwrap_or_default(),
-                    requirements_json: requirements_json__.unwrap_or_default(),
+                    requirements: requirements__,
                     wants_firmware_key: wants_firmware_key__.unwrap_or_default(),
                     wants_tunnel: wants_tunnel__.unwrap_or_default(),
-                    virtual_ips_json: virtual_ips_json__.unwrap_or_default(),
+                    virtual_ips: virtual_ips__.unwrap_or_default(),
                 })
             }
         }
@@ -1476,17 +1475,17 @@ impl serde::Serialize for IssueKubeletCertificateRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.attempt != 0 {
+        if true {
             len += 1;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.IssueKubeletCertificateRequest", len)?;
-        if self.attempt != 0 {
+        if true {
             struct_ser.serialize_field("attempt", &self.attempt)?;
         }
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
@@ -1591,11 +1590,11 @@ impl serde::Serialize for IssueKubeletCertificateResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.certificate_der.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.IssueKubeletCertificateResponse", len)?;
-        if !self.certificate_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("certificateDer", pbjson::private::base64::encode(&self.certificate_der).as_str())?;
@@ -1687,23 +1686,23 @@ impl serde::Serialize for LogLines {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.attempt != 0 {
+        if true {
             len += 1;
         }
-        if !self.step.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.lines.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.LogLines", len)?;
-        if self.attempt != 0 {
+        if true {
             struct_ser.serialize_field("attempt", &self.attempt)?;
         }
-        if !self.step.is_empty() {
+        if true {
             struct_ser.serialize_field("step", &self.step)?;
         }
-        if !self.lines.is_empty() {
+        if true {
             struct_ser.serialize_field("lines", &self.lines)?;
         }
         struct_ser.end()
@@ -1814,41 +1813,41 @@ impl serde::Serialize for NodeObservation {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.found {
+        if true {
             len += 1;
         }
-        if self.ready {
+        if true {
             len += 1;
         }
-        if !self.reason.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.message.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kubelet_version.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.uid.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.NodeObservation", len)?;
-        if self.found {
+        if true {
             struct_ser.serialize_field("found", &self.found)?;
         }
-        if self.ready {
+        if true {
             struct_ser.serialize_field("ready", &self.ready)?;
         }
-        if !self.reason.is_empty() {
+        if true {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
-        if !self.message.is_empty() {
+        if true {
             struct_ser.serialize_field("message", &self.message)?;
         }
-        if !self.kubelet_version.is_empty() {
+        if true {
             struct_ser.serialize_field("kubeletVersion", &self.kubelet_version)?;
         }
-        if !self.uid.is_empty() {
+        if true {
             struct_ser.serialize_field("uid", &self.uid)?;
         }
         struct_ser.end()
@@ -2213,22 +2212,22 @@ impl serde::Serialize for RenewRequest {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.csr_der.is_empty() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
-        if self.device_key.is_some() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.RenewRequest", len)?;
-        if !self.csr_der.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
@@ -2348,17 +2347,17 @@ impl serde::Serialize for RenewResponse {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.certificate_chain.is_empty() {
+        if true {
             len += 1;
         }
-        if self.generation != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.RenewResponse", len)?;
-        if !self.certificate_chain.is_empty() {
+        if true {
             struct_ser.serialize_field("certificateChain", &self.certificate_chain.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
         }
-        if self.generation != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
@@ -2464,57 +2463,57 @@ impl serde::Serialize for Report {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.sequence != 0 {
+        if true {
             len += 1;
         }
-        if self.attempt != 0 {
+        if true {
             len += 1;
         }
-        if !self.step.is_empty() {
+        if true {
             len += 1;
         }
-        if self.outcome != 0 {
+        if true {
             len += 1;
         }
-        if !self.phase.is_empty() {
+        if true {
             len += 1;
         }
-        if self.elapsed_ms != 0 {
+        if true {
             len += 1;
         }
-        if self.failure.is_some() {
+        if true {
             len += 1;
         }
-        if self.etcd_members.is_some() {
+        if true {
             len += 1;
         }
-        if self.node.is_some() {
+        if true {
             len += 1;
         }
-        if !self.summary.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Report", len)?;
-        if self.sequence != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("sequence", ToString::to_string(&self.sequence).as_str())?;
         }
-        if self.attempt != 0 {
+        if true {
             struct_ser.serialize_field("attempt", &self.attempt)?;
         }
-        if !self.step.is_empty() {
+        if true {
             struct_ser.serialize_field("step", &self.step)?;
         }
-        if self.outcome != 0 {
+        if true {
             let v = Outcome::try_from(self.outcome)
                 .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.outcome)))?;
             struct_ser.serialize_field("outcome", &v)?;
         }
-        if !self.phase.is_empty() {
+        if true {
             struct_ser.serialize_field("phase", &self.phase)?;
         }
-        if self.elapsed_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("elapsedMs", ToString::to_string(&self.elapsed_ms).as_str())?;
@@ -2528,7 +2527,7 @@ impl serde::Serialize for Report {
         if let Some(v) = self.node.as_ref() {
             struct_ser.serialize_field("node", v)?;
         }
-        if !self.summary.is_empty() {
+        if true {
             struct_ser.serialize_field("summary", &self.summary)?;
         }
         struct_ser.end()
@@ -2722,11 +2721,11 @@ impl serde::Serialize for ReportAck {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.sequence != 0 {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.ReportAck", len)?;
-        if self.sequence != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("sequence", ToString::to_string(&self.sequence).as_str())?;
@@ -2817,29 +2816,29 @@ impl serde::Serialize for SealContext {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.fleet.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.node_id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.attempt != 0 {
+        if true {
             len += 1;
         }
-        if !self.step.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.SealContext", len)?;
-        if !self.fleet.is_empty() {
+        if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
         }
-        if !self.node_id.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeId", &self.node_id)?;
         }
-        if self.attempt != 0 {
+        if true {
             struct_ser.serialize_field("attempt", &self.attempt)?;
         }
-        if !self.step.is_empty() {
+        if true {
             struct_ser.serialize_field("step", &self.step)?;
         }
         struct_ser.end()
@@ -2962,19 +2961,19 @@ impl serde::Serialize for Sealed {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.enc.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.ciphertext.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Sealed", len)?;
-        if !self.enc.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("enc", pbjson::private::base64::encode(&self.enc).as_str())?;
         }
-        if !self.ciphertext.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ciphertext", pbjson::private::base64::encode(&self.ciphertext).as_str())?;
@@ -3228,41 +3227,41 @@ impl serde::Serialize for SnapshotChunk {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if self.offset != 0 {
+        if true {
             len += 1;
         }
-        if self.total_bytes != 0 {
+        if true {
             len += 1;
         }
-        if !self.data.is_empty() {
+        if true {
             len += 1;
         }
-        if self.simulated {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.SnapshotChunk", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if self.offset != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("offset", ToString::to_string(&self.offset).as_str())?;
         }
-        if self.total_bytes != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("totalBytes", ToString::to_string(&self.total_bytes).as_str())?;
         }
-        if !self.data.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("data", pbjson::private::base64::encode(&self.data).as_str())?;
         }
-        if self.simulated {
+        if true {
             struct_ser.serialize_field("simulated", &self.simulated)?;
         }
         struct_ser.end()
@@ -3400,19 +3399,19 @@ impl serde::Serialize for SnapshotPart {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.enc.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.ciphertext.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.SnapshotPart", len)?;
-        if !self.enc.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("enc", pbjson::private::base64::encode(&self.enc).as_str())?;
         }
-        if !self.ciphertext.is_empty() {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("ciphertext", pbjson::private::base64::encode(&self.ciphertext).as_str())?;
@@ -3516,50 +3515,72 @@ impl serde::Serialize for Step {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.id.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.kind.is_empty() {
+        if true {
             len += 1;
         }
-        if self.open {
+        if true {
             len += 1;
         }
-        if self.done {
+        if true {
             len += 1;
         }
-        if self.payload.is_some() {
+        if true {
             len += 1;
         }
-        if self.limit_ms != 0 {
+        if true {
             len += 1;
         }
-        if !self.argument.is_empty() {
+        if self.argument.is_some() {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Step", len)?;
-        if !self.id.is_empty() {
+        if true {
             struct_ser.serialize_field("id", &self.id)?;
         }
-        if !self.kind.is_empty() {
+        if true {
             struct_ser.serialize_field("kind", &self.kind)?;
         }
-        if self.open {
+        if true {
             struct_ser.serialize_field("open", &self.open)?;
         }
-        if self.done {
+        if true {
             struct_ser.serialize_field("done", &self.done)?;
         }
         if let Some(v) = self.payload.as_ref() {
             struct_ser.serialize_field("payload", v)?;
         }
-        if self.limit_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("limitMs", ToString::to_string(&self.limit_ms).as_str())?;
         }
-        if !self.argument.is_empty() {
-            struct_ser.serialize_field("argument", &self.argument)?;
+        if let Some(v) = self.argument.as_ref() {
+            match v {
+                step::Argument::Text(v) => {
+                    struct_ser.serialize_field("text", v)?;
+                }
+                step::Argument::Update(v) => {
+                    struct_ser.serialize_field("update", v)?;
+                }
+                step::Argument::Restore(v) => {
+                    struct_ser.serialize_field("restore", v)?;
+                }
+                step::Argument::Snapshot(v) => {
+                    struct_ser.serialize_field("snapshot", v)?;
+                }
+                step::Argument::Renewal(v) => {
+                    struct_ser.serialize_field("renewal", v)?;
+                }
+                step::Argument::Machine(v) => {
+                    struct_ser.serialize_field("machine", v)?;
+                }
+                step::Argument::VirtualIp(v) => {
+                    struct_ser.serialize_field("virtualIp", v)?;
+                }
+            }
         }
         struct_ser.end()
     }
@@ -3578,7 +3599,14 @@ impl<'de> serde::Deserialize<'de> for Step {
             "payload",
             "limit_ms",
             "limitMs",
-            "argument",
+            "text",
+            "update",
+            "restore",
+            "snapshot",
+            "renewal",
+            "machine",
+            "virtual_ip",
+            "virtualIp",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3589,7 +3617,13 @@ impl<'de> serde::Deserialize<'de> for Step {
             Done,
             Payload,
             LimitMs,
-            Argument,
+            Text,
+            Update,
+            Restore,
+            Snapshot,
+            Renewal,
+            Machine,
+            VirtualIp,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3617,7 +3651,13 @@ impl<'de> serde::Deserialize<'de> for Step {
                             "done" => Ok(GeneratedField::Done),
                             "payload" => Ok(GeneratedField::Payload),
                             "limitMs" | "limit_ms" => Ok(GeneratedField::LimitMs),
-                            "argument" => Ok(GeneratedField::Argument),
+                            "text" => Ok(GeneratedField::Text),
+                            "update" => Ok(GeneratedField::Update),
+                            "restore" => Ok(GeneratedField::Restore),
+                            "snapshot" => Ok(GeneratedField::Snapshot),
+                            "renewal" => Ok(GeneratedField::Renewal),
+                            "machine" => Ok(GeneratedField::Machine),
+                            "virtualIp" | "virtual_ip" => Ok(GeneratedField::VirtualIp),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -3684,11 +3724,53 @@ impl<'de> serde::Deserialize<'de> for Step {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Argument => {
+                        GeneratedField::Text => {
                             if argument__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("argument"));
+                                return Err(serde::de::Error::duplicate_field("text"));
                             }
-                            argument__ = Some(map_.next_value()?);
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Text);
+                        }
+                        GeneratedField::Update => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("update"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Update)
+;
+                        }
+                        GeneratedField::Restore => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restore"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Restore)
+;
+                        }
+                        GeneratedField::Snapshot => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("snapshot"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Snapshot)
+;
+                        }
+                        GeneratedField::Renewal => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("renewal"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Renewal)
+;
+                        }
+                        GeneratedField::Machine => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("machine"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Machine)
+;
+                        }
+                        GeneratedField::VirtualIp => {
+                            if argument__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("virtualIp"));
+                            }
+                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::VirtualIp)
+;
                         }
                     }
                 }
@@ -3699,7 +3781,7 @@ impl<'de> serde::Deserialize<'de> for Step {
                     done: done__.unwrap_or_default(),
                     payload: payload__,
                     limit_ms: limit_ms__.unwrap_or_default(),
-                    argument: argument__.unwrap_or_default(),
+                    argument: argument__,
                 })
             }
         }
@@ -3714,29 +3796,29 @@ impl serde::Serialize for StepPayload {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.files.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.config_path.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.scrub.is_empty() {
+        if true {
             len += 1;
         }
-        if self.needs_kubelet_certificate {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.StepPayload", len)?;
-        if !self.files.is_empty() {
+        if true {
             struct_ser.serialize_field("files", &self.files)?;
         }
-        if !self.config_path.is_empty() {
+        if true {
             struct_ser.serialize_field("configPath", &self.config_path)?;
         }
-        if !self.scrub.is_empty() {
+        if true {
             struct_ser.serialize_field("scrub", &self.scrub)?;
         }
-        if self.needs_kubelet_certificate {
+        if true {
             struct_ser.serialize_field("needsKubeletCertificate", &self.needs_kubelet_certificate)?;
         }
         struct_ser.end()
@@ -3982,11 +4064,11 @@ impl serde::Serialize for TunnelOpened {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if !self.error.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.TunnelOpened", len)?;
-        if !self.error.is_empty() {
+        if true {
             struct_ser.serialize_field("error", &self.error)?;
         }
         struct_ser.end()
@@ -4153,31 +4235,31 @@ impl serde::Serialize for Welcome {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
-        if self.server_unix_ms != 0 {
+        if true {
             len += 1;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             len += 1;
         }
-        if !self.root_pin.is_empty() {
+        if true {
             len += 1;
         }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Welcome", len)?;
-        if self.server_unix_ms != 0 {
+        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverUnixMs", ToString::to_string(&self.server_unix_ms).as_str())?;
         }
-        if !self.node_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("nodeUrls", &self.node_urls)?;
         }
-        if !self.enrolment_urls.is_empty() {
+        if true {
             struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
         }
-        if !self.root_pin.is_empty() {
+        if true {
             struct_ser.serialize_field("rootPin", &self.root_pin)?;
         }
         struct_ser.end()

@@ -20,8 +20,8 @@ pub use crate::backup::args::{
     S3Args, VerifyBackupArgs,
 };
 pub use crate::cluster::args::{
-    ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, EtcdArgs, EtcdCommand, ImportArgs,
-    JoinCommandArgs, RemoveEtcdMemberArgs, SnapshotCommand,
+    ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, DiffArgs, EtcdArgs, EtcdCommand,
+    ImportArgs, JoinCommandArgs, RemoveEtcdMemberArgs, SnapshotCommand,
 };
 pub use crate::context::args::ContextCommand;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};

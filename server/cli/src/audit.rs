@@ -49,7 +49,7 @@ async fn read(
     session: &Session,
     mut each: impl FnMut(String) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let lines = session.call(async |mut client| client.export_audit(request).await).await?;
+    let lines = session.call(async |client| client.fleet().export_audit(request).await).await?;
     let mut each = |AuditLine { line }| each(line).map(ControlFlow::<()>::Continue);
     session.read(lines, &mut each).await.map(drop)
 }

@@ -91,7 +91,7 @@ pub(super) async fn run(args: &BackupArgs, session: &Session, console: &mut Cons
     let (recipient, mut missing) = (recipient.to_string(), Vec::new());
     let request = TakeBackupRequest { request_id: request_id(), recipient, with_snapshots: !args.no_snapshots };
     let spinner = console.spinner("taking the backup");
-    let parts = session.call(async |mut client| client.take_backup(request.clone()).await).await;
+    let parts = session.call(async |client| client.fleet().take_backup(request.clone()).await).await;
     let parts = parts.map_err(|failure| match failure.exit {
         Exit::Unreachable => failure.with_next(
             "muster status; if quorum is permanently lost, stop a surviving server and run on its host: muster \

@@ -23,7 +23,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let cluster = session.chosen_cluster(name).await?.id;
     let request = RenewCertificatesRequest { request_id: request_id(), cluster, force };
-    let response = session.call(async |mut client| client.renew_certificates(request.clone()).await).await?;
+    let response = session.call(async |client| client.clusters().renew_certificates(request.clone()).await).await?;
     let cluster = Box::pin(follow(response, session, console)).await?;
     let planes = &cluster.control_plane_certificates;
     let left: Vec<_> = planes.iter().filter(|plane| plane.renewal() != Renewal::NotDue).collect();

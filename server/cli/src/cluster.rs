@@ -5,6 +5,7 @@ pub(crate) mod args;
 mod create;
 mod delete;
 pub mod file;
+pub(crate) mod gitops;
 pub(crate) mod import;
 mod managed_files;
 mod manifests;
@@ -33,6 +34,10 @@ pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
         ClusterCommand::Credentials(_)
         | ClusterCommand::Rbac { .. }
         | ClusterCommand::Apply(_)
+        | ClusterCommand::Validate { .. }
+        | ClusterCommand::Diff(_)
+        | ClusterCommand::Export { .. }
+        | ClusterCommand::Schema
         | ClusterCommand::List
         | ClusterCommand::Delete(_)
         | ClusterCommand::Renew { .. }
@@ -56,6 +61,10 @@ pub(super) async fn run(
         ClusterCommand::Create(args) => create::run(args, session, console).await?,
         ClusterCommand::Import(args) => import::run(args, session, console).await?,
         ClusterCommand::Apply(args) => Box::pin(apply::run(&args, session, console)).await?,
+        ClusterCommand::Validate { file } => return gitops::validate(&file, console),
+        ClusterCommand::Schema => return gitops::schema(console),
+        ClusterCommand::Diff(args) => return Box::pin(apply::diff(&args, session, console)).await,
+        ClusterCommand::Export { name } => gitops::export(name.as_deref().or(chosen), session, console).await?,
         ClusterCommand::Credentials(args) => import::replace_credentials(&args, session, console).await?,
         ClusterCommand::Rbac { name, link } => rbac::run(&name, link.as_ref(), session, console).await?,
         ClusterCommand::Renew { name, force } => {

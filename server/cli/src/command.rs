@@ -66,6 +66,8 @@ pub(super) async fn run(
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
             import::print_cluster_file(&file, name, console)
         }
+        Command::Cluster(ClusterCommand::Validate { file }) => cluster::gitops::validate(&file, console),
+        Command::Cluster(ClusterCommand::Schema) => cluster::gitops::schema(console),
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
         Command::Context(command @ ContextCommand::Add { .. }) => {
             command::run(&command, &context::own_file(globals, environment)?, console)
@@ -90,7 +92,7 @@ pub(super) async fn run(
             }
             console.detail(&format!("calling {}", session.server()));
             // Do not renew after `muster user`, which may have revoked the caller.
-            let may_renew = !matches!(command, Command::User(_));
+            let may_renew = !matches!(command, Command::User(_)) && !context.is_self_contained();
             let is_for_kubectl = matches!(&command, Command::Kubeconfig(args) if args.credential);
             let outcome = match command {
                 Command::User(command) => user::run(command, &context, &session, console).await,

@@ -195,10 +195,20 @@ impl Console {
         }
     }
 
-    /// Prints a failure's message and hint to standard error.
+    /// Prints a failure to standard error: its message and hint, or one line of JSON if the output is
+    /// machine-readable.
     pub(super) fn failure(&mut self, failure: &Failure) {
         if failure.message.is_empty() {
             return;
+        }
+        if matches!(self.format, Format::Json | Format::Yaml) {
+            let error = serde_json::json!({
+                "exitCode": failure.exit.code(),
+                "reason": failure.reason.clone().unwrap_or_else(|| format!("{:?}", failure.exit)),
+                "message": failure.message,
+                "next": failure.next.clone().unwrap_or_default(),
+            });
+            return self.warn(&json_line(&Document::new("Error", &error)).unwrap_or_default());
         }
         self.warn(&format!("error: {}", failure.message));
         if let Some(next) = &failure.next {

@@ -37,6 +37,20 @@ struct Config {
     current_context: Option<String>,
     #[serde(default)]
     contexts: BTreeMap<String, Context>,
+    /// The certificate chain and key, in PEM, of a context that names no files. PEM parsers skip other
+    /// text, so this file then serves as the certificate and key files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    credentials: Option<String>,
+}
+
+/// Renders a configuration file that holds `context` and its credentials, `pem`.
+///
+/// # Errors
+/// Fails if the context cannot be written as TOML.
+pub(crate) fn self_contained(name: &str, context: Context, pem: &str) -> Result<zeroize::Zeroizing<String>, Failure> {
+    let contexts = [(name.to_owned(), Context { certificate: PathBuf::new(), key: PathBuf::new(), ..context })].into();
+    let rest = toml::to_string(&Config { contexts, ..Config::default() }).map_err(Failure::invalid)?;
+    Ok(format!("credentials = '''\n{pem}'''\n\n{}", rest.trim_end()).into())
 }
 
 /// The connection settings and user credentials for one fleet.
@@ -78,10 +92,17 @@ impl Context {
         numbers.map(str::to_owned).collect()
     }
 
-    /// Resolves relative paths against the directory that contains `path`.
+    /// Checks whether the configuration file itself holds the credentials. Such a file is never changed.
+    pub(crate) fn is_self_contained(&self) -> bool {
+        self.certificate == self.key
+    }
+
+    /// Resolves relative paths against the directory that contains `path`. An empty path stands for
+    /// that file.
     fn resolve_paths(self, path: &Path) -> Self {
         let directory = path.parent().unwrap_or(Path::new("."));
-        Self { certificate: directory.join(&self.certificate), key: directory.join(&self.key), ..self }
+        let resolve = |file: &Path| if file.as_os_str().is_empty() { path.to_owned() } else { directory.join(file) };
+        Self { certificate: resolve(&self.certificate), key: resolve(&self.key), ..self }
     }
 }
 

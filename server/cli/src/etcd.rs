@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{Cluster, Etcd, EtcdMember, RemoveEtcdMemberRequest
 use crate::args::{EtcdCommand, Format, RemoveEtcdMemberArgs};
 use crate::client::{Session, request_id};
 use crate::console::{Console, Document, plain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, optional};
 use crate::show;
 
 pub(super) async fn run(
@@ -47,9 +47,12 @@ fn list(cluster: &Cluster, console: &mut Console) -> Result<(), Failure> {
 async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let cluster = session.cluster(&args.name).await?;
     let of = show::cluster_name(&cluster);
-    let member = find_member(observed_etcd(&cluster)?, &args.member)
-        .map_err(|failure| failure.with_next(format!("muster etcd list {of}")))?
-        .clone();
+    let etcd = observed_etcd(&cluster)?;
+    let found = find_member(etcd, &args.member).map_err(|failure| failure.with_next(format!("muster etcd list {of}")));
+    // An outdated member list does not show that the member is gone.
+    let Some(member) = optional(found, args.ignore_not_found && etcd.problem.is_empty())?.cloned() else {
+        return Ok(());
+    };
     let called = if member.name.is_empty() { "never started".to_owned() } else { member.name.clone() };
     let question = format!(
         "Permanently remove {} {} ({called}, {}) from the etcd of {of}? The member's copy of the data becomes \
@@ -65,7 +68,7 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
         member: member.id.clone(),
         reason: args.reason.clone().unwrap_or_default(),
     };
-    let after = session.call(async |mut client| client.remove_etcd_member(request.clone()).await).await?;
+    let after = session.call(async |client| client.clusters().remove_etcd_member(request.clone()).await).await?;
     console.print_result("Cluster", &after, &name(&member), &format!("{} is being removed", name(&member)))?;
     console.next(&format!("muster etcd list {of} shows when it is gone"));
     Ok(())
@@ -94,7 +97,7 @@ fn find_member<'a>(etcd: &'a Etcd, text: &str) -> Result<&'a EtcdMember, Failure
     let found: Vec<&EtcdMember> = etcd.members.iter().filter(|member| member.id.starts_with(&text)).collect();
     match found[..] {
         [only] if !text.is_empty() => Ok(only),
-        [] => Err(Failure::new(Exit::Conflict, format!("etcd has no member {:?}", plain(&text)))),
+        [] => Err(Failure::not_found(format!("etcd has no member {:?}", plain(&text)))),
         _ => {
             let ids: Vec<String> = found.iter().map(|member| plain(&member.id)).collect();
             Err(Failure::new(

@@ -68,7 +68,7 @@ async fn take(
     console: &mut Console,
 ) -> Result<EtcdSnapshot, Failure> {
     let (spinner, mut taken) = (console.spinner("taking the snapshot"), None);
-    let responses = session.call(async |mut client| client.take_etcd_snapshot(request.clone()).await).await?;
+    let responses = session.call(async |client| client.clusters().take_etcd_snapshot(request.clone()).await).await?;
     let mut each = |snapshot: EtcdSnapshot| {
         taken = Some(snapshot);
         Ok(ControlFlow::Break(()))
@@ -106,7 +106,7 @@ async fn export(
     let (key, new_key) = is_encrypted.then(|| backup::key::for_new_backup(key, console)).transpose()?.unzip();
     let mut encryptor = key.as_ref().map(Encryptor::new).transpose().map_err(|error| failed(&error))?;
     let spinner = console.spinner("exporting the snapshot");
-    let parts = session.call(async |mut client| client.export_etcd_snapshot(request.clone()).await).await?;
+    let parts = session.call(async |client| client.clusters().export_etcd_snapshot(request.clone()).await).await?;
     let mut each = |part: EtcdSnapshotPart| {
         whole = part.whole;
         let data = match &mut encryptor {

@@ -14,6 +14,19 @@ use crate::console::plain;
 /// `TokenRevoked`.
 pub const REASON_KEY: &str = "muster-reason";
 
+const NOT_FOUND: &str = "NotFound";
+
+/// Returns the result of a lookup, or `None` if the resource does not exist and `is_optional` is set.
+///
+/// # Errors
+/// Returns any other failure.
+pub(crate) fn optional<T>(found: Result<T, Failure>, is_optional: bool) -> Result<Option<T>, Failure> {
+    match found {
+        Err(failure) if is_optional && failure.reason.as_deref() == Some(NOT_FOUND) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
 /// The exit codes of `muster`; `muster help exit-codes` prints them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, VariantArray)]
 pub enum Exit {
@@ -49,7 +62,7 @@ impl Exit {
     pub const fn meaning(self) -> &'static str {
         match self {
             Exit::Done => "success, or healthy",
-            Exit::Failed => "failed",
+            Exit::Failed => "failed; cluster diff: there are differences",
             Exit::Usage => "usage error",
             Exit::Invalid => "a check failed, or the input is invalid",
             Exit::Conflict => "not found, or in conflict with the current state",
@@ -81,12 +94,19 @@ pub struct Failure {
     pub next: Option<String>,
     /// The gRPC status code, if a server returned the error.
     pub code: Option<Code>,
+    /// The machine-readable reason, such as `NotFound`, if there is a more specific one than `exit`.
+    pub reason: Option<String>,
 }
 
 impl Failure {
     /// Creates a failure without a hint.
     pub fn new(exit: Exit, message: impl Into<String>) -> Self {
-        Self { exit, message: message.into(), next: None, code: None }
+        Self { exit, message: message.into(), next: None, code: None, reason: None }
+    }
+
+    /// Creates the failure for a resource that does not exist.
+    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+        Self { reason: Some(NOT_FOUND.to_owned()), ..Self::new(Exit::Conflict, message) }
     }
 
     /// Creates an invalid-input failure from `error` and its causes.
@@ -106,7 +126,8 @@ impl Failure {
         if let Some(failure) = Self::from_transport_error(status) {
             return failure;
         }
-        let failure = Self { code: Some(status.code()), ..Self::new(exit_of(status), plain(status.message())) };
+        let reason = status.metadata().get(REASON_KEY).and_then(|reason| reason.to_str().ok()).map(plain);
+        let failure = Self { code: Some(status.code()), reason, ..Self::new(exit_of(status), plain(status.message())) };
         match failure.exit {
             Exit::Unreachable => failure.with_next("muster status, or try again in a few seconds"),
             // A denial with a reason does not depend on the caller's identity, and its message

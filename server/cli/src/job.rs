@@ -23,7 +23,7 @@ pub(super) async fn run(
             let node = session.node_to_change(&node, cluster).await?.id;
             let (argument, after) = (argument.unwrap_or_default(), after.unwrap_or_default());
             let request = SubmitJobRequest { request_id: request_id(), node, kind, argument, after };
-            let job = session.call(async |mut client| client.submit_job(request.clone()).await).await?;
+            let job = session.call(async |client| client.jobs().submit_job(request.clone()).await).await?;
             let next = format!("muster job list {}", plain(&job.node_name));
             show(&[job], true, console)?;
             console.next(&next);
@@ -33,13 +33,14 @@ pub(super) async fn run(
                 Some(node) => session.node(&node, cluster).await?.id,
                 None => String::new(),
             };
-            let request = ListJobsRequest { cluster: cluster.unwrap_or_default().to_owned(), node };
-            let listed = session.call(async |mut client| client.list_jobs(request.clone()).await).await?;
+            let request =
+                ListJobsRequest { cluster: cluster.unwrap_or_default().to_owned(), node, ..Default::default() };
+            let listed = session.call(async |client| client.jobs().list_jobs(request.clone()).await).await?;
             show(&listed.items, false, console)?;
         }
         JobCommand::Cancel { job } => {
             let request = CancelJobRequest { request_id: request_id(), job: job.trim_start_matches("job/").to_owned() };
-            let job = session.call(async |mut client| client.cancel_job(request.clone()).await).await?;
+            let job = session.call(async |client| client.jobs().cancel_job(request.clone()).await).await?;
             show(&[job], true, console)?;
         }
     }

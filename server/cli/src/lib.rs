@@ -66,8 +66,8 @@ use muster_secrets::backup::{Archive, Contents, Recipient};
 use tokio::runtime::Builder;
 
 use crate::args::{
-    Cli, Command, DemoArgs, DoctorArgs, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs, ServerCommand,
-    StoppedArgs, StorageCommand,
+    Cli, ClusterCommand, Command, DemoArgs, DoctorArgs, Format, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs,
+    ServerCommand, StoppedArgs, StorageCommand,
 };
 use crate::console::Console;
 use crate::context::Context;
@@ -118,6 +118,7 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     if let Some(limit) = limit.filter(|_| !matches!(cli.command, Command::Demo(_))) {
         time_limit::end_process_after(limit);
     }
+    let is_diff = matches!(cli.command, Command::Cluster(ClusterCommand::Diff(_)));
     let outcome = match cli.command {
         Command::Serve(args) => {
             // This thread serves the Raft log and the peers. The server starts more threads for
@@ -135,7 +136,9 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
         Command::Server(ServerCommand::Init(args)) => {
             backup::for_init(&args, &environment, &mut console).and_then(|backup| done((runners.init)(&args, backup)))
         }
-        Command::Server(ServerCommand::Join(args)) => done(block_on_all_cores((runners.join)(args))),
+        Command::Server(ServerCommand::Join(args)) => {
+            done(block_on_all_cores((runners.join)(JoinServerArgs { json: console.format == Format::Json, ..args })))
+        }
         Command::Storage(StorageCommand::Backup(args)) => {
             backup::back_up_stopped_server(&args, &mut console, |recipient| {
                 block_on_all_cores((runners.backup)(args.server.clone(), recipient))
@@ -157,7 +160,11 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
     };
     let exit = match outcome {
         Ok(exit) => exit,
-        Err(failure) => {
+        Err(mut failure) => {
+            // As in `kubectl diff`, 1 means that there are differences.
+            if is_diff && failure.exit == Exit::Failed {
+                failure.exit = Exit::Invalid;
+            }
             console.failure(&failure);
             failure.exit
         }

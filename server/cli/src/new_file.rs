@@ -1,7 +1,7 @@
 //! Atomic creation of files that only their owner can read. A new file appears at its path only
 //! once it is complete, and never overwrites an existing file.
 
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
@@ -34,6 +34,38 @@ pub(crate) fn persist(file: NamedTempFile, path: &Path) -> io::Result<()> {
     file.as_file().sync_all()?;
     file.persist_noclobber(path).map_err(|error| error.error)?;
     sync_directory(parent_dir(path))
+}
+
+/// A new file for a secret. It is prepared before the secret is created, so that a wrong path does
+/// not lose it.
+pub(crate) struct SecretFile<'a> {
+    path: &'a Path,
+    file: NamedTempFile,
+}
+
+impl<'a> SecretFile<'a> {
+    /// Prepares the file.
+    ///
+    /// # Errors
+    /// Fails if `path` exists or its directory is not writable.
+    pub(crate) fn prepare(path: &'a Path) -> Result<Self, Failure> {
+        ensure_absent(path, "file")?;
+        Ok(Self { path, file: create_temp(path).map_err(|error| unwritable(path, &error))? })
+    }
+
+    /// Writes `secret` and a newline, and returns the file's path.
+    ///
+    /// # Errors
+    /// Fails on an I/O error.
+    pub(crate) fn write(self, secret: &str) -> Result<&'a Path, Failure> {
+        let Self { path, mut file } = self;
+        writeln!(file, "{secret}").and_then(|()| persist(file, path)).map_err(|error| unwritable(path, &error))?;
+        Ok(path)
+    }
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> Failure {
+    Failure::new(Exit::Failed, format!("cannot write {}: {error}", path.display()))
 }
 
 /// Checks that `path` does not exist yet.

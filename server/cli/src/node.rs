@@ -81,12 +81,12 @@ impl NodeAction {
     /// # Errors
     /// Fails if the server rejects the request or no server is reachable.
     pub(crate) async fn call(self, session: &Session, request: &NodeRequest) -> Result<Node, Failure> {
-        let call = async |mut client: Client| match self {
-            NodeAction::Deny => client.deny_node(request.clone()).await,
-            NodeAction::Retry => client.retry_node(request.clone()).await,
+        let call = async |client: Client| match self {
+            NodeAction::Deny => client.nodes().deny_node(request.clone()).await,
+            NodeAction::Retry => client.nodes().retry_node(request.clone()).await,
             NodeAction::Remove => remove::start(client, request).await,
-            NodeAction::Lock => client.lock_node(request.clone()).await,
-            NodeAction::Unlock => client.unlock_node(request.clone()).await,
+            NodeAction::Lock => client.nodes().lock_node(request.clone()).await,
+            NodeAction::Unlock => client.nodes().unlock_node(request.clone()).await,
         };
         session.call(call).await
     }
@@ -224,7 +224,7 @@ pub(crate) async fn select_nodes(
     }
     if args.selector.is_some() {
         let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
-        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
         nodes.retain(|node| has_labels(node, args.selector.as_ref()) && action.applies_to(node));
     }
     if nodes.is_empty() {

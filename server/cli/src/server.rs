@@ -22,7 +22,7 @@ use crate::command::enrolment::{EnrolmentEndpoint, print_token, reject_name_form
 use crate::command::fingerprint::{Applicant, confirm_fingerprint};
 use crate::command::get;
 use crate::console::{Console, Document, plain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, optional};
 use crate::muster_token::MusterToken;
 use crate::show;
 
@@ -57,7 +57,7 @@ pub(super) async fn run(command: ServerCommand, session: &Session, console: &mut
 
 pub(super) async fn list(args: &ListServersArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ListServersRequest { server: 0, stale: args.stale, removed: args.all };
-    let listed = session.call(async |mut client| client.list_servers(request).await).await;
+    let listed = session.call(async |client| client.servers().list_servers(request).await).await;
     let listed = listed.map_err(|failure| match failure.exit {
         Exit::Unreachable if !args.stale => {
             failure.with_next("to read one server's local state: muster server list --stale")
@@ -94,11 +94,11 @@ fn messages(servers: &[Server]) -> Vec<String> {
 
 async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = ServerRequest { request_id: request_id(), server: args.id };
-    let after = session.call(async |mut client| client.promote_server(request.clone()).await).await?;
+    let after = session.call(async |client| client.servers().promote_server(request.clone()).await).await?;
     changed(&after, "is being promoted to voter", console)?;
     let request = ListServersRequest { server: 0, stale: false, removed: false };
     // The promotion is already recorded, so a failure to list the servers is ignored.
-    let listed = session.call(async |mut client| client.list_servers(request).await).await;
+    let listed = session.call(async |client| client.servers().list_servers(request).await).await;
     let warning = listed.ok().and_then(|listed| show::Voters::after_promotion(&listed.items, args.id).warning());
     warning.iter().for_each(|message| console.info(message));
     console.next("muster server list shows when it becomes a voter");
@@ -109,6 +109,7 @@ async fn promote(args: &ServerArgs, session: &Session, console: &mut Console) ->
 /// locally, and only the hash of its public key is sent to the servers.
 async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     reject_name_format(console)?;
+    let to = args.to.as_deref().map(crate::new_file::SecretFile::prepare).transpose()?;
     // Fetch the endpoint first, so that no unusable token is created.
     let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let token = MusterToken::generate()?;
@@ -118,8 +119,8 @@ async fn create_token(args: &CreateServerTokenArgs, session: &Session, console: 
         key_sha256: token.key_sha256().to_vec(),
         ttl_seconds: args.ttl.as_secs(),
     };
-    let stored = session.call(async |mut client| client.create_server_token(request.clone()).await).await?;
-    print_token("ServerToken", &token, &endpoint.server_join_command(&token), &stored, console)?;
+    let stored = session.call(async |client| client.tokens().create_server_token(request.clone()).await).await?;
+    print_token("ServerToken", &token, &endpoint.server_join_command(&token), &stored, to, console)?;
     console.next(
         "run the command on the new server's host (it works once); then, here: muster server list. With the \
          package, first run `muster server init --no-start` there, and use muster-on-disk instead of muster",
@@ -146,7 +147,14 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
         server: server.id,
         key_fingerprint: server.key_fingerprint.clone(),
     };
-    let after = session.call(async |mut client| client.approve_server(request.clone()).await).await?;
+    let after = session.call(async |client| client.servers().approve_server(request.clone()).await).await?;
+    if args.voter {
+        let request = ServerRequest { request_id: request_id(), server: server.id };
+        let after = session.call(async |client| client.servers().promote_server(request.clone()).await).await?;
+        changed(&after, "approved as a voter", console)?;
+        console.next("complete `muster server join` on its host and start it; then: muster wait fleet --for voters=N");
+        return Ok(());
+    }
     changed(&after, "approved", console)?;
     console.next(&format!(
         "muster serve on its machine (if its `muster server join` was interrupted, run that again first); then, to \
@@ -157,7 +165,10 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
 }
 
 async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let server = session.server_by_id(args.id).await?;
+    let found = optional(session.server_by_id(args.id).await, args.ignore_not_found)?;
+    let Some(server) = found.filter(|it| !args.ignore_not_found || it.state() != ServerState::Removed) else {
+        return Ok(());
+    };
     let question = format!(
         "Remove server {} ({}, {}) permanently? Its id is never reused.",
         server.id,
@@ -171,7 +182,7 @@ async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Consol
         reason: args.reason.clone().unwrap_or_default(),
         force: args.force,
     };
-    let after = session.call(async |mut client| client.remove_server(request.clone()).await).await?;
+    let after = session.call(async |client| client.servers().remove_server(request.clone()).await).await?;
     changed(&after, "removed", console)?;
     if server.role == "voter" {
         console.info(&format!(
@@ -198,7 +209,7 @@ struct RootCertificate {
 /// Prints the fleet's root CA certificate. The PEM is parsed and re-encoded, so that any other text
 /// in the server's response is not printed.
 async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+    let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
     let root = CertificateDer::from_pem_slice(status.root_certificate.as_bytes()).map_err(|_| {
         Failure::new(Exit::Failed, "the server returned no root certificate; is it older than this client?")
     })?;
@@ -216,10 +227,10 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
 /// Transfers Raft leadership to another voter. The request names the current leader, so that a
 /// retry after a lost response does not cause a second transfer.
 async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+    let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
     let request =
         TransferLeaderRequest { request_id: request_id(), server: args.id.unwrap_or_default(), from: status.leader_id };
-    let response = session.call(async |mut client| client.transfer_leader(request.clone()).await).await?;
+    let response = session.call(async |client| client.servers().transfer_leader(request.clone()).await).await?;
     let name = format!("server/{}", response.leader_id);
     console.print_result(
         "Leader",
@@ -236,7 +247,7 @@ async fn finish_server_upgrade(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let before = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+    let before = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
     if before.upgrade.is_empty() {
         let message = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
         let list = ServerList { state_version: before.state_version, ..ServerList::default() };
@@ -244,7 +255,7 @@ async fn finish_server_upgrade(
     }
     console.confirm("Finish the upgrade? Servers cannot be downgraded afterwards.", args.yes)?;
     let request = FinishServerUpgradeRequest { request_id: request_id() };
-    let after = session.call(async |mut client| client.finish_server_upgrade(request.clone()).await).await?;
+    let after = session.call(async |client| client.servers().finish_server_upgrade(request.clone()).await).await?;
     let message = match after.state_version {
         same if same == before.state_version => {
             format!("no upgrade to finish: the fleet's state has version {same} already")
@@ -256,7 +267,7 @@ async fn finish_server_upgrade(
 
 async fn snapshot(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let request = TakeRaftSnapshotRequest { request_id: request_id() };
-    let response = session.call(async |mut client| client.take_raft_snapshot(request.clone()).await).await?;
+    let response = session.call(async |client| client.servers().take_raft_snapshot(request.clone()).await).await?;
     let name = format!("server/{}", response.server_id);
     let message = format!("{name} has a Raft snapshot up to index {}", response.snapshot_index);
     console.print_result("Snapshot", &response, &name, &message)?;

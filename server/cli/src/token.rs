@@ -14,7 +14,7 @@ use crate::client::{Session, request_id};
 use crate::command::enrolment::{EnrolmentEndpoint, print_token, reject_name_format};
 use crate::command::get;
 use crate::console::{Console, format_timestamp, plain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, optional};
 use crate::muster_token::MusterToken;
 use crate::show;
 
@@ -52,6 +52,7 @@ async fn create(
     console: &mut Console,
 ) -> Result<(), Failure> {
     reject_name_format(console)?;
+    let to = args.to.as_deref().map(crate::new_file::SecretFile::prepare).transpose()?;
     // Fetch the endpoint first, so that no unusable token is created.
     let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
     let cluster = session.chosen_cluster(cluster).await?;
@@ -65,7 +66,7 @@ async fn create(
         ..CreateTokenRequest::default()
     };
     let (token, stored) = create_token(session, request).await?;
-    print_token("EnrolmentToken", &token, &endpoint.line(&token), &stored, console)?;
+    print_token("EnrolmentToken", &token, &endpoint.line(&token), &stored, to, console)?;
     if let Some(note) = approval_note(&cluster, &stored) {
         console.info(&note);
         console.next(
@@ -89,7 +90,7 @@ pub(crate) async fn create_token(
     let token = MusterToken::generate()?;
     let (id, key_sha256) = (token.id().to_owned(), token.key_sha256().to_vec());
     let request = CreateTokenRequest { request_id: request_id(), id, key_sha256, ..request };
-    let stored = session.call(async |mut client| client.create_token(request.clone()).await).await?;
+    let stored = session.call(async |client| client.tokens().create_token(request.clone()).await).await?;
     Ok((token, stored))
 }
 
@@ -113,21 +114,24 @@ pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> 
 }
 
 async fn list(session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<(), Failure> {
-    let request = ListTokensRequest { cluster: cluster.unwrap_or_default().to_owned() };
-    let tokens = session.call(async |mut client| client.list_tokens(request.clone()).await).await?;
+    let request = ListTokensRequest { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() };
+    let tokens = session.call(async |client| client.tokens().list_tokens(request.clone()).await).await?;
     get::show(&tokens.items, false, console)
 }
 
 async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let mut ids = std::collections::BTreeSet::new();
     for id in &args.ids {
-        ids.insert(session.token(id).await?.id);
+        ids.extend(optional(session.token(id).await, args.ignore_not_found)?.map(|token| token.id));
+    }
+    if ids.is_empty() {
+        return Ok(());
     }
     let all: Vec<String> = ids.iter().map(|id| plain(id)).collect();
     console.confirm(&format!("Revoke token {}?", all.join(", ")), args.yes)?;
     for id in ids {
         let request = RevokeTokenRequest { request_id: request_id(), id };
-        let revoked = session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
+        let revoked = session.call(async |client| client.tokens().revoke_token(request.clone()).await).await?;
         changed(revoked, "revoked", console)?;
     }
     console.next("muster token list");
@@ -137,7 +141,7 @@ async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console
 async fn renew(args: &RenewTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let token = session.token(&args.id).await?;
     let request = RenewTokenRequest { request_id: request_id(), id: token.id, ttl_seconds: args.ttl.as_secs() };
-    let renewed = session.call(async |mut client| client.renew_token(request.clone()).await).await?;
+    let renewed = session.call(async |client| client.tokens().renew_token(request.clone()).await).await?;
     let until = format_timestamp(renewed.expires.as_ref());
     changed(renewed, "renewed", console)?;
     console.next(&format!("it expires at {until}; muster token list"));

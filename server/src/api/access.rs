@@ -3,7 +3,9 @@
 //! Access is denied by default, so every RPC must be listed in this module. A test checks that none
 //! is missing.
 
-use muster_state::record::UserRole;
+use muster_state::record::UserRole::{self, Admin, Approver, Viewer};
+
+use self::Reach::{Fleet, Own};
 
 /// One of the server's gRPC listeners. Each serves one kind of client on its own port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,136 +21,96 @@ pub enum Listener {
     Peers,
 }
 
-/// Maps each RPC path to the only listener that serves it.
-const TABLE: &[(&str, Listener)] = &[
-    ("/muster.enrolment.v1.EnrolmentService/Enrol", Listener::Enrolment),
-    ("/muster.enrolment.v1.EnrolmentService/JoinServer", Listener::Enrolment),
-    ("/muster.join.v1.JoinService/Attach", Listener::Nodes),
-    ("/muster.join.v1.JoinService/Renew", Listener::Nodes),
-    ("/muster.join.v1.JoinService/PutSnapshot", Listener::Nodes),
-    ("/muster.join.v1.JoinService/GetSnapshot", Listener::Nodes),
-    ("/muster.join.v1.JoinService/IssueKubeletCertificate", Listener::Nodes),
-    ("/muster.join.v1.JoinService/Tunnel", Listener::Nodes),
-    ("/muster.admin.v1.AdminService/GetStatus", Listener::Users),
-    ("/muster.admin.v1.AdminService/Watch", Listener::Users),
-    ("/muster.admin.v1.AdminService/CreateCluster", Listener::Users),
-    ("/muster.admin.v1.AdminService/ImportCluster", Listener::Users),
-    ("/muster.admin.v1.AdminService/SetClusterCredentials", Listener::Users),
-    ("/muster.admin.v1.AdminService/ApplyCluster", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListClusters", Listener::Users),
-    ("/muster.admin.v1.AdminService/DeleteCluster", Listener::Users),
-    ("/muster.admin.v1.AdminService/RemoveEtcdMember", Listener::Users),
-    ("/muster.admin.v1.AdminService/IssueClusterCertificate", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListNodes", Listener::Users),
-    ("/muster.admin.v1.AdminService/ApproveNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/ApproveNodes", Listener::Users),
-    ("/muster.admin.v1.AdminService/DenyNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/RetryNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/RemoveNodes", Listener::Users),
-    ("/muster.admin.v1.AdminService/ForgetNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/RemovePendingNodes", Listener::Users),
-    ("/muster.admin.v1.AdminService/LockNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/UnlockNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/CreateToken", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListTokens", Listener::Users),
-    ("/muster.admin.v1.AdminService/RevokeToken", Listener::Users),
-    ("/muster.admin.v1.AdminService/RenewToken", Listener::Users),
-    ("/muster.admin.v1.AdminService/CreateJoinCommand", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListLocks", Listener::Users),
-    ("/muster.admin.v1.AdminService/ReleaseLock", Listener::Users),
-    ("/muster.admin.v1.AdminService/SubmitJob", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListJobs", Listener::Users),
-    ("/muster.admin.v1.AdminService/CancelJob", Listener::Users),
-    ("/muster.admin.v1.AdminService/RenewCertificates", Listener::Users),
-    ("/muster.admin.v1.AdminService/RestoreCluster", Listener::Users),
-    ("/muster.admin.v1.AdminService/PlanUpgrade", Listener::Users),
-    ("/muster.admin.v1.AdminService/UpgradeCluster", Listener::Users),
-    ("/muster.admin.v1.AdminService/PauseMaintenance", Listener::Users),
-    ("/muster.admin.v1.AdminService/ResumeMaintenance", Listener::Users),
-    ("/muster.admin.v1.AdminService/CancelRollout", Listener::Users),
-    ("/muster.admin.v1.AdminService/MaintainNodes", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListEvents", Listener::Users),
-    ("/muster.admin.v1.AdminService/WatchEvents", Listener::Users),
-    ("/muster.admin.v1.AdminService/FollowLogs", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListServers", Listener::Users),
-    ("/muster.admin.v1.AdminService/CreateServerToken", Listener::Users),
-    ("/muster.admin.v1.AdminService/ApproveServer", Listener::Users),
-    ("/muster.admin.v1.AdminService/PromoteServer", Listener::Users),
-    ("/muster.admin.v1.AdminService/RemoveServer", Listener::Users),
-    ("/muster.admin.v1.AdminService/TransferLeader", Listener::Users),
-    ("/muster.admin.v1.AdminService/FinishServerUpgrade", Listener::Users),
-    ("/muster.admin.v1.AdminService/TakeRaftSnapshot", Listener::Users),
-    ("/muster.admin.v1.AdminService/TakeBackup", Listener::Users),
-    ("/muster.admin.v1.AdminService/RunScheduledBackup", Listener::Users),
-    ("/muster.admin.v1.AdminService/TakeEtcdSnapshot", Listener::Users),
-    ("/muster.admin.v1.AdminService/ExportEtcdSnapshot", Listener::Users),
-    ("/muster.admin.v1.AdminService/AdoptNode", Listener::Users),
-    ("/muster.admin.v1.AdminService/ExportAudit", Listener::Users),
-    ("/muster.admin.v1.AdminService/GetCaStatus", Listener::Users),
-    ("/muster.admin.v1.AdminService/RotateCa", Listener::Users),
-    ("/muster.admin.v1.AdminService/FinishCaRotation", Listener::Users),
-    ("/muster.admin.v1.AdminService/GetSeal", Listener::Users),
-    ("/muster.admin.v1.AdminService/RotateDataKey", Listener::Users),
-    ("/muster.admin.v1.AdminService/RenewUser", Listener::Users),
-    ("/muster.admin.v1.AdminService/ListUsers", Listener::Users),
-    ("/muster.admin.v1.AdminService/AddUser", Listener::Users),
-    ("/muster.admin.v1.AdminService/RevokeUser", Listener::Users),
-    ("/muster.admin.v1.AdminService/CreateDashboardLink", Listener::Users),
-    ("/muster.internal.raft.v1.PeerService/Invoke", Listener::Peers),
-    ("/muster.internal.raft.v1.PeerService/InvokeStream", Listener::Peers),
-    ("/muster.internal.raft.v1.PeerService/Tunnel", Listener::Peers),
+/// What an RPC of the admin API can act on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    /// The fleet. Users who are limited to some clusters may not call the RPC.
+    Fleet,
+    /// The caller's clusters, or the caller's own account. The handler enforces the limit; see
+    /// `admin::confine`.
+    Own,
+}
+
+/// The services for machines and servers: each with the only listener that serves it, and its RPCs.
+const MACHINE_RPCS: &[(&str, Listener, &str)] = &[
+    ("muster.enrolment.v1.EnrolmentService", Listener::Enrolment, "Enrol JoinServer"),
+    (
+        "muster.join.v1.JoinService",
+        Listener::Nodes,
+        "Attach Renew PutSnapshot GetSnapshot IssueKubeletCertificate Tunnel",
+    ),
+    ("muster.internal.raft.v1.PeerService", Listener::Peers, "Invoke InvokeStream Tunnel"),
 ];
 
-/// The RPCs that non-administrator roles may call. All other RPCs require an administrator.
-const ROLES: &[(UserRole, &[&str])] = &[
-    (
-        UserRole::Viewer,
-        &[
-            "GetStatus",
-            "ListClusters",
-            "ListNodes",
-            "Watch",
-            "ListTokens",
-            "ListLocks",
-            "ListJobs",
-            "ListEvents",
-            "WatchEvents",
-            "FollowLogs",
-            "ExportAudit",
-            "GetCaStatus",
-            "ListServers",
-            "GetSeal",
-            "ListUsers",
-            // These two affect only the caller.
-            "RenewUser",
-            "CreateDashboardLink",
-            // The certificate's permissions are derived from the caller's role.
-            "IssueClusterCertificate",
-        ],
-    ),
+/// The RPCs for users: a service, the minimum role, the reach, and the RPCs that have these.
+const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
+    // ApplyCluster needs an administrator unless it is a dry run. The permissions of a cluster
+    // certificate are derived from the caller's role.
+    (CLUSTERS, Viewer, Own, "ListClusters ApplyCluster IssueClusterCertificate"),
+    (CLUSTERS, Admin, Own, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
+    (CLUSTERS, Admin, Own, "TakeEtcdSnapshot ExportEtcdSnapshot RestoreCluster"),
+    (CLUSTERS, Admin, Own, "PlanUpgrade UpgradeCluster PauseMaintenance ResumeMaintenance CancelRollout"),
+    (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
+    (NODES, Viewer, Own, "ListNodes FollowLogs"),
+    (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
+    (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes"),
+    (TOKENS, Viewer, Own, "ListTokens"),
+    (TOKENS, Admin, Own, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
+    (TOKENS, Admin, Fleet, "CreateServerToken"),
+    (JOBS, Viewer, Own, "ListJobs ListLocks"),
     // Some job kinds require a higher role.
-    (
-        UserRole::Approver,
-        &["SubmitJob", "CancelJob", "ApproveNode", "ApproveNodes", "DenyNode", "RetryNode", "LockNode", "UnlockNode"],
-    ),
+    (JOBS, Approver, Own, "SubmitJob CancelJob"),
+    (JOBS, Admin, Own, "ReleaseLock"),
+    (SERVERS, Viewer, Fleet, "ListServers"),
+    (SERVERS, Admin, Fleet, "ApproveServer PromoteServer RemoveServer TransferLeader"),
+    (SERVERS, Admin, Fleet, "FinishServerUpgrade TakeRaftSnapshot"),
+    (USERS, Viewer, Own, "RenewUser CreateDashboardLink"),
+    (USERS, Viewer, Fleet, "ListUsers"),
+    (USERS, Admin, Fleet, "AddUser RevokeUser"),
+    (FLEET, Viewer, Own, "GetStatus Watch ListEvents WatchEvents"),
+    (FLEET, Viewer, Fleet, "ExportAudit GetCaStatus GetSeal"),
+    (FLEET, Admin, Fleet, "TakeBackup RunScheduledBackup RotateCa FinishCaRotation RotateDataKey"),
+    ("grpc.health.v1.Health", Viewer, Own, "Check Watch"),
+    ("grpc.reflection.v1.ServerReflection", Viewer, Own, "ServerReflectionInfo"),
+    ("grpc.reflection.v1alpha.ServerReflection", Viewer, Own, "ServerReflectionInfo"),
 ];
+const CLUSTERS: &str = "muster.admin.v1.ClusterService";
+const NODES: &str = "muster.admin.v1.NodeService";
+const TOKENS: &str = "muster.admin.v1.TokenService";
+const JOBS: &str = "muster.admin.v1.JobService";
+const SERVERS: &str = "muster.admin.v1.ServerService";
+const USERS: &str = "muster.admin.v1.UserService";
+const FLEET: &str = "muster.admin.v1.FleetService";
 
-/// Returns the minimum role required to call the RPC at `path`.
-pub fn required_role(path: &str) -> UserRole {
-    let call = path.rsplit('/').next().unwrap_or_default();
-    let row = ROLES.iter().find(|(_, calls)| calls.contains(&call));
-    row.map_or(UserRole::Admin, |(role, _)| *role)
+/// The services of the admin API.
+pub const ADMIN_SERVICES: [&str; 7] = [CLUSTERS, NODES, TOKENS, JOBS, SERVERS, USERS, FLEET];
+
+/// The access rule of one RPC.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Rule {
+    /// The name of the RPC, without its service. It comes from a static table, never from a client.
+    pub name: &'static str,
+    /// The only listener that serves the RPC.
+    pub listener: Listener,
+    /// The minimum role of a calling user.
+    pub role: UserRole,
+    /// What a calling user can act on.
+    pub reach: Reach,
 }
 
-/// Returns the name of the RPC at `path`, if it exists. The name comes from a static table, never
-/// from client input.
-pub fn rpc_name(path: &str) -> Option<&'static str> {
-    TABLE.iter().find(|(row, _)| *row == path).and_then(|(row, _)| row.rsplit('/').next())
+/// Returns each rule with the full name of its service.
+fn rules() -> impl Iterator<Item = (&'static str, Rule)> {
+    let machines = MACHINE_RPCS.iter().map(|&(service, listener, rpcs)| (service, listener, Admin, Fleet, rpcs));
+    let users = USER_RPCS.iter().map(|&(service, role, reach, rpcs)| (service, Listener::Users, role, reach, rpcs));
+    machines.chain(users).flat_map(|(service, listener, role, reach, rpcs)| {
+        rpcs.split(' ').map(move |name| (service, Rule { name, listener, role, reach }))
+    })
 }
 
-/// Checks whether `listener` serves the RPC at `path`.
-pub fn allows(listener: Listener, path: &str) -> bool {
-    TABLE.iter().any(|(row, on)| *row == path && *on == listener)
+/// Returns the rule of the RPC at `path`, which is `/SERVICE/RPC`, or `None` if there is no such RPC.
+pub fn rule(path: &str) -> Option<Rule> {
+    let wanted = path.strip_prefix('/')?.split_once('/')?;
+    rules().find(|(service, rule)| (*service, rule.name) == wanted).map(|(_, rule)| rule)
 }
 
 #[cfg(test)]
@@ -172,39 +134,26 @@ mod tests {
                 service.method.iter().map(move |method| format!("/{package}.{}/{}", service.name(), method.name()))
             })
             .collect();
-        let rows: BTreeSet<String> = TABLE.iter().map(|(row, _)| (*row).to_owned()).collect();
-        assert_eq!(rpcs, rows);
-        assert_eq!(rows.len(), TABLE.len(), "duplicate row");
+        let own = rules().filter(|(service, _)| service.starts_with("muster."));
+        let rows: Vec<String> = own.map(|(service, rule)| format!("/{service}/{}", rule.name)).collect();
+        assert_eq!(rows.len(), rpcs.len(), "duplicate or missing row");
+        assert_eq!(rpcs, rows.into_iter().collect());
+    }
+
+    fn role(call: &str) -> UserRole {
+        ADMIN_SERVICES.iter().find_map(|service| rule(&format!("/{service}/{call}"))).expect(call).role
     }
 
     #[test]
-    fn rpc_requires_the_admin_role_unless_it_is_explicitly_granted_to_another_role() {
-        for (_, calls) in ROLES {
-            for call in *calls {
-                let path = format!("/muster.admin.v1.AdminService/{call}");
-                assert!(allows(Listener::Users, &path), "{call} is not an RPC");
-            }
-        }
-        let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
-        assert_eq!((role("ListNodes"), role("ApproveNode")), (UserRole::Viewer, UserRole::Approver));
-        for call in [
-            "CreateToken",
-            "CreateJoinCommand",
-            "TakeBackup",
-            "RemoveNodes",
-            "ForgetNode",
-            "AddUser",
-            "ReleaseLock",
-            "Anything",
-        ] {
-            assert_eq!(role(call), UserRole::Admin, "{call}");
-        }
+    fn rpcs_that_release_secrets_or_remove_nodes_require_the_admin_role() {
+        assert_eq!((role("ListNodes"), role("ApproveNode")), (Viewer, Approver));
+        let calls = "CreateToken GenerateToken CreateJoinCommand TakeBackup RemoveNodes ForgetNode AddUser ReleaseLock";
+        calls.split(' ').for_each(|call| assert_eq!(role(call), Admin, "{call}"));
     }
 
     #[test]
     fn role_that_can_call_watch_can_also_list_every_kind_of_watched_object() {
         use muster_proto::admin::v1::Kind;
-        let role = |call: &str| required_role(&format!("/muster.admin.v1.AdminService/{call}"));
         for kind in (1..).map_while(|number| Kind::try_from(number).ok()) {
             let list = if kind == Kind::Status { "GetStatus".to_owned() } else { format!("List{kind:?}s") };
             assert!(role(&list) <= role("Watch"), "{list}");
@@ -212,16 +161,11 @@ mod tests {
     }
 
     #[test]
-    fn rpc_missing_from_the_access_control_table_is_rejected_on_every_listener() {
-        for listener in [Listener::Enrolment, Listener::Nodes, Listener::Users, Listener::Peers] {
-            assert!(!allows(listener, "/muster.admin.v1.AdminService/Anything"));
-            assert!(!allows(listener, "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"));
-        }
-        assert!(!allows(Listener::Nodes, "/muster.admin.v1.AdminService/GetStatus"));
-        assert!(!allows(Listener::Enrolment, "/muster.join.v1.JoinService/Attach"));
-        for listener in [Listener::Enrolment, Listener::Nodes, Listener::Users] {
-            assert!(!allows(listener, "/muster.internal.raft.v1.PeerService/Invoke"));
-        }
-        assert!(!allows(Listener::Peers, "/muster.admin.v1.AdminService/GetStatus"));
+    fn rule_applies_only_to_its_own_service() {
+        let listener = |path| rule(path).map(|rule| rule.listener);
+        assert_eq!(listener("/muster.join.v1.JoinService/Tunnel"), Some(Listener::Nodes));
+        assert_eq!(listener("/muster.internal.raft.v1.PeerService/Tunnel"), Some(Listener::Peers));
+        assert_eq!(listener("/muster.admin.v1.FleetService/Anything"), None);
+        assert_eq!(listener("/muster.admin.v1.NodeService/GetStatus"), None);
     }
 }

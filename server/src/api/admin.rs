@@ -1,34 +1,16 @@
 //! The admin API for users. Each submodule handles one group of RPCs.
 
 pub(crate) mod call;
+pub(crate) mod confine;
 mod events;
+pub(crate) mod page;
 pub(crate) mod resolve;
 pub(crate) mod stream;
 mod watch;
 mod watch_events;
 
-use muster_proto::admin::v1::{
-    AddUserRequest, ApplyClusterRequest, ApplyClusterResponse, ApproveNodeRequest, ApproveNodesRequest,
-    ApproveNodesResponse, ApproveServerRequest, AuditLine, BackupPart, CaStatus, CancelJobRequest, Cluster,
-    ClusterCertificate, ClusterList, CreateClusterRequest, CreateDashboardLinkRequest, CreateJoinCommandRequest,
-    CreateServerTokenRequest, CreateTokenRequest, DashboardLink, DeleteClusterRequest, Event, EventList,
-    ExportAuditRequest, FinishCaRotationRequest, FinishServerUpgradeRequest, FollowLogsRequest, GetCaStatusRequest,
-    GetSealRequest, GetStatusRequest, ImportClusterRequest, IssueClusterCertificateRequest, Job, JobList, JoinCommand,
-    ListClustersRequest, ListEventsRequest, ListJobsRequest, ListLocksRequest, ListNodesRequest, ListServersRequest,
-    ListTokensRequest, ListUsersRequest, LockList, LogLine, Node, NodeList, NodeRequest, ReleaseLockRequest,
-    ReleaseLockResponse, RemoveEtcdMemberRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,
-    RemoveServerRequest, RenewCertificatesRequest, RenewTokenRequest, RenewUserRequest, RevokeTokenRequest,
-    RevokeUserRequest, RotateCaRequest, RotateDataKeyRequest, Seal, Server as ServerView, ServerList, ServerRequest,
-    SetClusterCredentialsRequest, Status as Overview, SubmitJobRequest, TakeBackupRequest, TakeRaftSnapshotRequest,
-    TakeRaftSnapshotResponse, Token, TokenList, TransferLeaderRequest, TransferLeaderResponse, User, UserCertificate,
-    UserList, WatchRequest, WatchResponse, admin_service_server::AdminService,
-};
-use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
-use muster_proto::admin::v1::{
-    MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest,
-};
-use muster_proto::admin::v1::{RemoveNodesRequest, RemoveNodesResponse, RestoreClusterRequest, RestorePlan};
-use muster_proto::admin::v1::{RunScheduledBackupRequest, ScheduledBackups};
+use muster_proto::admin::services::*;
+use muster_proto::admin::v1::{Server as ServerView, Status as Overview, *};
 use tonic::{Request, Response, Status};
 
 use crate::context::Server;
@@ -50,36 +32,23 @@ use crate::{
     servers,
     users::{self, api::cluster_access},
 };
+use confine::confine;
 use stream::ResponseStream;
 
 pub(crate) type RpcResult<T> = Result<Response<T>, Status>;
 
-/// The implementation of the `AdminService` gRPC service.
+/// The implementation of the gRPC services in `muster.admin.v1`.
 pub struct Admin {
     /// The shared server state.
     pub server: Server,
 }
 
 #[tonic::async_trait]
-impl AdminService for Admin {
-    type WatchStream = ResponseStream<WatchResponse>;
-    type WatchEventsStream = ResponseStream<Event>;
-    type FollowLogsStream = ResponseStream<LogLine>;
+impl ClusterService for Admin {
     type PlanUpgradeStream = ResponseStream<RolloutPlan>;
     type RestoreClusterStream = ResponseStream<RestorePlan>;
-    type RunScheduledBackupStream = ResponseStream<ScheduledBackups>;
-    type TakeBackupStream = ResponseStream<BackupPart>;
-    type ExportAuditStream = ResponseStream<AuditLine>;
     type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
     type ExportEtcdSnapshotStream = ResponseStream<EtcdSnapshotPart>;
-
-    async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Overview> {
-        fleet::api::get(&self.server, &request).await
-    }
-
-    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Self::WatchStream> {
-        watch::start(&self.server, request)
-    }
 
     async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
         clusters::api::create(&self.server, request).await
@@ -90,11 +59,11 @@ impl AdminService for Admin {
     }
 
     async fn set_cluster_credentials(&self, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
-        import::credentials(&self.server, request).await
+        import::credentials(&self.server, confine(&self.server, request)?).await
     }
 
     async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
-        clusters::api::apply(&self.server, request).await
+        clusters::api::apply(&self.server, confine(&self.server, request)?).await
     }
 
     async fn list_clusters(&self, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
@@ -102,22 +71,84 @@ impl AdminService for Admin {
     }
 
     async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
-        clusters::api::delete(&self.server, request).await
+        clusters::api::delete(&self.server, confine(&self.server, request)?).await
     }
 
     async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
-        clusters::api::remove_etcd_member(&self.server, request).await
+        clusters::api::remove_etcd_member(&self.server, confine(&self.server, request)?).await
     }
 
     async fn issue_cluster_certificate(
         &self,
         request: Request<IssueClusterCertificateRequest>,
     ) -> RpcResult<ClusterCertificate> {
-        cluster_access::issue(&self.server, request).await
+        cluster_access::issue(&self.server, confine(&self.server, request)?).await
     }
 
+    async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
+        certificate_renewal::api::renew(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn restore_cluster(&self, request: Request<RestoreClusterRequest>) -> RpcResult<ResponseStream<RestorePlan>> {
+        crate::restore::api::restore(&self.server, confine(&self.server, request)?)
+    }
+
+    async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
+        maintenance::api::plan(&self.server, confine(&self.server, request)?)
+    }
+
+    async fn upgrade_cluster(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
+        maintenance::api::upgrade(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::api::control(
+            &self.server,
+            confine(&self.server, request)?,
+            muster_state::command::MaintenanceAction::Pause,
+        )
+        .await
+    }
+
+    async fn resume_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::api::control(
+            &self.server,
+            confine(&self.server, request)?,
+            muster_state::command::MaintenanceAction::Resume,
+        )
+        .await
+    }
+
+    async fn cancel_rollout(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        maintenance::api::control(
+            &self.server,
+            confine(&self.server, request)?,
+            muster_state::command::MaintenanceAction::CancelRollout,
+        )
+        .await
+    }
+
+    async fn take_etcd_snapshot(
+        &self,
+        request: Request<TakeEtcdSnapshotRequest>,
+    ) -> RpcResult<ResponseStream<EtcdSnapshot>> {
+        etcd_backup::api::take(&self.server, confine(&self.server, request)?)
+    }
+
+    async fn export_etcd_snapshot(
+        &self,
+        request: Request<ExportEtcdSnapshotRequest>,
+    ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
+        etcd_backup::api::export(&self.server, confine(&self.server, request)?)
+    }
+}
+
+#[tonic::async_trait]
+impl NodeService for Admin {
+    type FollowLogsStream = ResponseStream<LogLine>;
+
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-        nodes::api::list(&self.server, request)
+        nodes::api::list(&self.server, confine(&self.server, request)?)
     }
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
@@ -129,122 +160,107 @@ impl AdminService for Admin {
     }
 
     async fn deny_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Deny).await
+        nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Deny).await
     }
 
     async fn retry_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Retry).await
+        nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Retry).await
     }
 
     async fn remove_nodes(&self, request: Request<RemoveNodesRequest>) -> RpcResult<RemoveNodesResponse> {
-        Box::pin(nodes::api::removal::remove(&self.server, request)).await
+        Box::pin(nodes::api::removal::remove(&self.server, confine(&self.server, request)?)).await
     }
 
     async fn forget_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Forget).await
+        nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Forget).await
     }
 
     async fn remove_pending_nodes(
         &self,
         request: Request<RemovePendingNodesRequest>,
     ) -> RpcResult<RemovePendingNodesResponse> {
-        nodes::api::remove_pending_nodes(&self.server, request).await
+        nodes::api::remove_pending_nodes(&self.server, confine(&self.server, request)?).await
     }
 
     async fn lock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Lock).await
+        nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Lock).await
     }
 
     async fn unlock_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Unlock).await
-    }
-
-    async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
-        tokens::create(&self.server, request).await
-    }
-
-    async fn list_tokens(&self, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
-        tokens::list(&self.server, request)
-    }
-
-    async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
-        tokens::revoke(&self.server, request).await
-    }
-
-    async fn renew_token(&self, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
-        tokens::renew(&self.server, request).await
-    }
-
-    async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> RpcResult<JoinCommand> {
-        tokens::join_command(&self.server, request).await
-    }
-
-    async fn list_locks(&self, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
-        clusters::api::list_locks(&self.server, request)
-    }
-
-    async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
-        jobs::api::release_lock(&self.server, request).await
-    }
-
-    async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-        certificate_renewal::api::renew(&self.server, request).await
-    }
-
-    async fn restore_cluster(&self, request: Request<RestoreClusterRequest>) -> RpcResult<ResponseStream<RestorePlan>> {
-        crate::restore::api::restore(&self.server, request)
-    }
-
-    async fn plan_upgrade(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
-        maintenance::api::plan(&self.server, request)
-    }
-
-    async fn upgrade_cluster(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
-        maintenance::api::upgrade(&self.server, request).await
-    }
-
-    async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::Pause).await
-    }
-
-    async fn resume_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::Resume).await
-    }
-
-    async fn cancel_rollout(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        maintenance::api::control(&self.server, request, muster_state::command::MaintenanceAction::CancelRollout).await
+        nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Unlock).await
     }
 
     async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
-        maintenance::api::nodes(&self.server, request).await
+        maintenance::api::nodes(&self.server, confine(&self.server, request)?).await
     }
 
-    async fn submit_job(&self, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
-        jobs::api::order(&self.server, request).await
+    async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<Self::FollowLogsStream> {
+        logs::follow(&self.server, confine(&self.server, request)?)
     }
 
-    async fn list_jobs(&self, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
-        jobs::api::list(&self.server, request)
+    async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
+        nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Adopt).await
+    }
+}
+
+#[tonic::async_trait]
+impl TokenService for Admin {
+    async fn generate_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<GeneratedToken> {
+        tokens::generate(&self.server, confine(&self.server, request)?).await
     }
 
-    async fn cancel_job(&self, request: Request<CancelJobRequest>) -> RpcResult<Job> {
-        jobs::api::cancel(&self.server, request).await
+    async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
+        tokens::create(&self.server, confine(&self.server, request)?).await
     }
 
-    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
-        events::list(&self.server, request).await
+    async fn list_tokens(&self, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
+        tokens::list(&self.server, confine(&self.server, request)?)
     }
 
-    async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Self::WatchEventsStream> {
-        watch_events::start(&self.server, request)
+    async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
+        tokens::revoke(&self.server, confine(&self.server, request)?).await
     }
 
-    async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
-        servers::api::list(&self.server, request).await
+    async fn renew_token(&self, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
+        tokens::renew(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn create_join_command(&self, request: Request<CreateJoinCommandRequest>) -> RpcResult<JoinCommand> {
+        tokens::join_command(&self.server, confine(&self.server, request)?).await
     }
 
     async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
         servers::api::create_token(&self.server, request).await
+    }
+}
+
+#[tonic::async_trait]
+impl JobService for Admin {
+    async fn list_locks(&self, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
+        clusters::api::list_locks(&self.server, confine(&self.server, request)?)
+    }
+
+    async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
+        jobs::api::release_lock(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn submit_job(&self, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
+        jobs::api::order(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn list_jobs(&self, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
+        jobs::api::list(&self.server, confine(&self.server, request)?)
+    }
+
+    async fn cancel_job(&self, request: Request<CancelJobRequest>) -> RpcResult<Job> {
+        jobs::api::cancel(&self.server, confine(&self.server, request)?).await
+    }
+}
+
+#[tonic::async_trait]
+impl ServerService for Admin {
+    async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
+        servers::api::list(&self.server, request).await
     }
 
     async fn approve_server(&self, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
@@ -273,9 +289,53 @@ impl AdminService for Admin {
     ) -> RpcResult<TakeRaftSnapshotResponse> {
         servers::api::snapshot(&self.server, request).await
     }
+}
 
-    async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<Self::FollowLogsStream> {
-        logs::follow(&self.server, request)
+#[tonic::async_trait]
+impl UserService for Admin {
+    async fn renew_user(&self, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
+        users::api::renew(&self.server, request).await
+    }
+
+    async fn list_users(&self, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
+        users::api::list(&self.server, request)
+    }
+
+    async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
+        users::api::add(&self.server, request).await
+    }
+
+    async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
+        users::api::revoke(&self.server, request).await
+    }
+
+    async fn create_dashboard_link(&self, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
+        users::api::link(&self.server, request)
+    }
+}
+
+#[tonic::async_trait]
+impl FleetService for Admin {
+    type WatchStream = ResponseStream<WatchResponse>;
+    type WatchEventsStream = ResponseStream<Event>;
+    type RunScheduledBackupStream = ResponseStream<ScheduledBackups>;
+    type TakeBackupStream = ResponseStream<BackupPart>;
+    type ExportAuditStream = ResponseStream<AuditLine>;
+
+    async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Overview> {
+        fleet::api::get(&self.server, &request).await
+    }
+
+    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Self::WatchStream> {
+        watch::start(&self.server, confine(&self.server, request)?)
+    }
+
+    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
+        events::list(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Self::WatchEventsStream> {
+        watch_events::start(&self.server, confine(&self.server, request)?)
     }
 
     async fn run_scheduled_backup(
@@ -287,24 +347,6 @@ impl AdminService for Admin {
 
     async fn take_backup(&self, request: Request<TakeBackupRequest>) -> RpcResult<Self::TakeBackupStream> {
         servers::api::take_backup(&self.server, request).await
-    }
-
-    async fn take_etcd_snapshot(
-        &self,
-        request: Request<TakeEtcdSnapshotRequest>,
-    ) -> RpcResult<ResponseStream<EtcdSnapshot>> {
-        etcd_backup::api::take(&self.server, request)
-    }
-
-    async fn export_etcd_snapshot(
-        &self,
-        request: Request<ExportEtcdSnapshotRequest>,
-    ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
-        etcd_backup::api::export(&self.server, request)
-    }
-
-    async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        nodes::api::decide(&self.server, request, NodeOperation::Adopt).await
     }
 
     async fn export_audit(&self, request: Request<ExportAuditRequest>) -> RpcResult<Self::ExportAuditStream> {
@@ -329,26 +371,6 @@ impl AdminService for Admin {
 
     async fn rotate_data_key(&self, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
         seal::rotate(&self.server, request).await
-    }
-
-    async fn renew_user(&self, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
-        users::api::renew(&self.server, request).await
-    }
-
-    async fn list_users(&self, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
-        users::api::list(&self.server, request)
-    }
-
-    async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
-        users::api::add(&self.server, request).await
-    }
-
-    async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
-        users::api::revoke(&self.server, request).await
-    }
-
-    async fn create_dashboard_link(&self, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-        users::api::link(&self.server, request)
     }
 }
 

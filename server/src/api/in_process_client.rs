@@ -3,19 +3,22 @@
 
 use std::io;
 
-use muster_proto::{Connector, admin::v1::admin_service_server::AdminServiceServer};
+use muster_proto::Connector;
 use muster_trust::Peer;
 use tokio::{io::duplex, runtime::Handle};
-use tonic::transport::{Channel, Endpoint, Server};
+use tonic::{
+    service::Routes,
+    transport::{Channel, Endpoint, Server},
+};
 
-use super::{admin::Admin, listener::Accepted, middleware::Guarded};
+use super::{listener::Accepted, middleware::Guarded};
 use crate::telemetry::grpc::GrpcMetrics;
 
 /// The buffer size of an in-process connection to the admin service, in bytes per direction.
 const BUFFER_SIZE: usize = 64 * 1024;
 
 /// The admin service wrapped in its authorization checks.
-pub type GuardedAdminService = Guarded<AdminServiceServer<Admin>>;
+pub type GuardedAdminService = Guarded<Routes>;
 
 /// An in-process connector to the admin service. Cheap to clone.
 #[derive(Clone)]

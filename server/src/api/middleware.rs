@@ -18,7 +18,7 @@ use tonic::{Status, body::Body};
 use tower::Service;
 
 use super::{
-    access::{Listener, allows, required_role},
+    access::{Listener, Reach, rule},
     listener::{Call, Connection},
     refused_calls::{CallAttempt, RefusedCalls},
     status::{no_leader_yet, operation_status},
@@ -38,9 +38,9 @@ pub const UNCONFIRMED: &str = "muster-unconfirmed-ms";
 /// The maximum size of the URL list header, in bytes. 64 servers need 3 KiB, and clients accept 16
 /// KiB of headers.
 const SERVERS_BYTES_MAX: usize = 8 * 1024;
-/// The path of the `ListServers` RPC, the only RPC that is served before the server is ready. It
+/// The path of the `ListServers` RPC, the only RPC of Muster that is served before the server is ready. It
 /// lets users see which peers a server without a quorum is waiting for.
-const LIST_SERVERS_PATH: &str = "/muster.admin.v1.AdminService/ListServers";
+const LIST_SERVERS_PATH: &str = "/muster.admin.v1.ServerService/ListServers";
 /// How long a call waits for the server to become ready. Longer than a normal start in a running
 /// fleet, and shorter than the client's timeout.
 const READY_TIMEOUT: Duration = Duration::from_secs(4);
@@ -133,15 +133,19 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
     if !server.identity.peer().votes {
         return Some(operation_status(NotAVoter.into()));
     }
-    let needed = required_role(request.uri().path());
+    let Some(needed) = rule(request.uri().path()) else { return Some(unknown_rpc()) };
     let connection = request.extensions().get::<Connection>();
     let Some((connection, peer)) = connection.and_then(|connection| Some((connection, connection.peer.as_ref()?)))
     else {
         return Some(Status::unauthenticated("this call requires a user certificate"));
     };
     let (name, key) = (peer.spiffe.id(), Digest(*peer.spki_fingerprint.as_bytes()));
-    match server.store.read(|state| state.role_of_user(name, &key)) {
-        Some(role) if role >= needed => {
+    let user = server.store.read(|state| Some((state.role_of_user(name, &key)?, state.scope_of_user(name))));
+    match user {
+        Some((_, scope)) if needed.reach == Reach::Fleet && !scope.is_fleet() => Some(Status::permission_denied(
+            format!("user {name} is limited to some clusters, and this concerns the fleet"),
+        )),
+        Some((role, _)) if role >= needed.role => {
             connection.close_when(|| {
                 let left_ms = peer.not_after_ms.saturating_sub(server.store.clock_ms());
                 let (server, name) = (server.clone(), name.to_owned());
@@ -181,7 +185,12 @@ pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
 /// Returns an error status if `listener` does not serve the requested RPC.
 fn check_access(listener: Listener, request: &Request) -> Option<Status> {
     let why = "not served on this port: the admin API is on port 9445 by default";
-    (!allows(listener, request.uri().path())).then(|| Status::permission_denied(why))
+    let Some(rule) = rule(request.uri().path()) else { return Some(unknown_rpc()) };
+    (rule.listener != listener).then(|| Status::permission_denied(why))
+}
+
+fn unknown_rpc() -> Status {
+    Status::unimplemented("this server has no such RPC; server reflection lists those of the admin API")
 }
 
 fn begin_call(request: &Request) -> Option<Call> {
@@ -201,7 +210,7 @@ fn hold_connection(answer: Response, call: Option<Call>) -> Response {
 
 /// Waits until the server is ready. Returns an error status on timeout.
 async fn wait_to_serve(serves: &CancellationToken, path: &str) -> Option<Status> {
-    let waits = !serves.is_cancelled() && path != LIST_SERVERS_PATH;
+    let waits = !serves.is_cancelled() && path != LIST_SERVERS_PATH && path.starts_with("/muster.");
     let is_late = waits && timeout(READY_TIMEOUT, serves.cancelled()).await.is_err();
     is_late.then(no_leader_yet)
 }
@@ -238,10 +247,10 @@ mod tests {
     async fn server_answers_only_the_list_servers_rpc_while_it_is_starting() {
         let serves = CancellationToken::new();
         assert_eq!(refusal_reason(&serves, LIST_SERVERS_PATH).await, None);
-        let refused = refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await;
+        let refused = refusal_reason(&serves, "/muster.admin.v1.FleetService/GetStatus").await;
         assert_eq!(refused.as_deref(), Some("NoLeader"));
         serves.cancel();
-        assert_eq!(refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await, None);
+        assert_eq!(refusal_reason(&serves, "/muster.admin.v1.FleetService/GetStatus").await, None);
     }
 
     #[tokio::test(start_paused = true)]
@@ -249,7 +258,7 @@ mod tests {
         let serves = CancellationToken::new();
         let pending_call = tokio::spawn({
             let serves = serves.clone();
-            async move { refusal_reason(&serves, "/muster.admin.v1.AdminService/GetStatus").await }
+            async move { refusal_reason(&serves, "/muster.admin.v1.FleetService/GetStatus").await }
         });
         tokio::time::sleep(READY_TIMEOUT / 2).await;
         serves.cancel();

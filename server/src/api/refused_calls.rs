@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-use super::{access::rpc_name, listener::Connection};
+use super::{access::rule, listener::Connection};
 
 /// The period over which repeated denials of an RPC are counted together, to limit log volume.
 const WINDOW: Duration = Duration::from_secs(600);
@@ -45,7 +45,7 @@ impl RefusedCalls {
         let is_denial = |status: &Status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated);
         let Some(status) = Status::from_header_map(answer).filter(is_denial) else { return };
         let Some(Connection { remote, peer: Some(peer), .. }) = connection else { return };
-        let (key, call) = (peer.spki_fingerprint, rpc_name(uri.path()).unwrap_or("unknown"));
+        let (key, call) = (peer.spki_fingerprint, rule(uri.path()).map_or("unknown", |rule| rule.name));
         let line = self.0.lock().count(key, call, Instant::now());
         match line {
             Some(Line::Named(times)) => {

@@ -2,6 +2,7 @@
 
 use muster_state::Refusal;
 use tonic::{Code, Status, metadata::MetadataValue};
+use tonic_types::{ErrorDetails, StatusExt as _};
 
 use crate::{
     context::OperationError,
@@ -11,14 +12,14 @@ use crate::{
 
 /// The gRPC metadata key for the machine-readable reason code of an error.
 pub const REASON: &str = "muster-reason";
+/// The domain of the `google.rpc.ErrorInfo` detail.
+const DOMAIN: &str = "muster";
 
 /// Converts an operation error to a gRPC status.
 pub fn operation_status(error: OperationError) -> Status {
     match error {
         OperationError::Propose(error) => propose_status(error),
-        OperationError::Invalid { field, problem } => {
-            with_reason(Code::InvalidArgument, format!("{field}: {problem}"), "Invalid")
-        }
+        OperationError::Invalid { field, problem } => invalid(&field, &problem),
         OperationError::NotFound(message) => with_reason(Code::NotFound, message, "NotFound"),
         OperationError::FailedPrecondition(message) => {
             with_reason(Code::FailedPrecondition, message, "FailedPrecondition")
@@ -89,7 +90,7 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
         | Refusal::FingerprintMismatch { .. }
         | Refusal::Epoch(_)
         | Refusal::RequestReused(_) => Code::Aborted,
-        Refusal::Invalid { .. } => Code::InvalidArgument,
+        Refusal::Invalid { field, problem } => return invalid(&field.to_string(), &problem.to_string()),
         Refusal::Full { .. } | Refusal::NoCapacity { .. } => Code::ResourceExhausted,
         Refusal::TokenUnknown
         | Refusal::TokenSpent(_)
@@ -143,9 +144,24 @@ pub fn superseded(by: &str) -> Status {
     with_reason(Code::Aborted, format!("another {by} of this node has taken over"), "TakenOver")
 }
 
-/// Creates a status that carries the reason code `reason` in its metadata.
+/// Returns `INVALID_ARGUMENT` with a `google.rpc.BadRequest` detail that names the field.
+fn invalid(field: &str, problem: &str) -> Status {
+    // The message has the whole text, and clients limit the size of headers.
+    let summary: String = problem.chars().take(256).collect();
+    let details = ErrorDetails::with_bad_request_violation(field, summary);
+    with_details(Code::InvalidArgument, format!("{field}: {problem}"), "Invalid", details)
+}
+
+/// Creates a status that has the reason code `reason` in its metadata and in a `google.rpc.ErrorInfo`.
 pub fn with_reason(code: Code, message: String, reason: &'static str) -> Status {
-    let mut status = Status::new(code, message);
+    with_details(code, message, reason, ErrorDetails::new())
+}
+
+fn with_details(code: Code, message: String, reason: &'static str, mut details: ErrorDetails) -> Status {
+    details.set_error_info(reason, DOMAIN, []);
+    // The details repeat the message, which must not push the headers beyond a client's limit of 8 KiB.
+    let fits = message.len() <= 2048;
+    let mut status = if fits { Status::with_error_details(code, message, details) } else { Status::new(code, message) };
     status.metadata_mut().insert(REASON, MetadataValue::from_static(reason));
     status
 }

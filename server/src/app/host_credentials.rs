@@ -89,7 +89,7 @@ impl<'a> FirstContext<'a> {
         if store.read(|state| state.users.get(&name).is_some_and(|user| user.key == key)) {
             return;
         }
-        let command = AddUser { name, key, role: UserRole::Admin, server: Some(id) };
+        let command = AddUser { server: Some(id), ..AddUser::new(name, key, UserRole::Admin) };
         if let Err(err) = store.propose(command).await {
             tracing::warn!(err = %err, "failed to register this host's user; retrying");
         }
@@ -195,7 +195,7 @@ mod tests {
         let commands = || server.store.read(|state| state.users["server-1"].revoked_ms.is_none());
         context.write(&config, "local").unwrap();
         context.add_user().await;
-        let ann = AddUser { name: "ann".into(), key: Digest([1; 32]), role: UserRole::Admin, server: None };
+        let ann = AddUser::new("ann".into(), Digest([1; 32]), UserRole::Admin);
         server.store.propose(ann).await.unwrap();
         server.store.propose(RevokeUser { name: "server-1".into(), with_all_but: None }).await.unwrap();
         fs::remove_file(&key).unwrap();

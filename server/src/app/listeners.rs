@@ -6,24 +6,25 @@ pub mod memory;
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use muster_proto::{
-    admin::v1::admin_service_server::AdminServiceServer,
-    enrolment::v1::enrolment_service_server::EnrolmentServiceServer, join::v1::join_service_server::JoinServiceServer,
+    admin::services, enrolment::v1::enrolment_service_server::EnrolmentServiceServer,
+    join::v1::join_service_server::JoinServiceServer,
 };
 use muster_trust::{IdentityCell, Role, https_config, server_config_with};
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpListener;
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
-use tonic::transport::server::Connected as _;
+use tonic::{service::Routes, transport::server::Connected as _};
 
 use crate::{
     api::{
         access::Listener,
         admin::Admin,
         fleet_clock::FleetClock,
-        in_process_client::{GuardedAdminService, InProcessClient},
+        in_process_client::InProcessClient,
         listener::{Accepted, Limits, accept},
         middleware::{self, Grpc, Guarded},
+        standard_services,
     },
     context::Server,
     dashboard::{self, DashboardSessions},
@@ -123,14 +124,16 @@ impl Listen<'_> {
         socket: TcpListener,
         serves: &CancellationToken,
     ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
-        self.listen(Listener::Users, socket, USERS, self.for_users(serves))
+        let routes = standard_services::add(self.admin_routes(), self.server.clone(), serves.clone())?;
+        self.listen(Listener::Users, socket, USERS, self.for_users(routes, serves))
     }
 
-    fn for_users(&self, serves: &CancellationToken) -> GuardedAdminService {
-        let admin = AdminServiceServer::new(Admin { server: self.server.clone() })
-            .max_decoding_message_size(FROM_USERS_MAX)
-            .max_encoding_message_size(TO_USERS_MAX);
-        middleware::guard_users(admin, self.server.clone(), serves.clone())
+    fn admin_routes(&self) -> Routes {
+        services::routes(Admin { server: self.server.clone() }, FROM_USERS_MAX, TO_USERS_MAX)
+    }
+
+    fn for_users(&self, routes: Routes, serves: &CancellationToken) -> Guarded<Routes> {
+        middleware::guard_users(routes.prepare(), self.server.clone(), serves.clone())
     }
 
     /// Starts the dashboard listener. As with [`Listen::to_users`], calls wait until the server is
@@ -144,8 +147,11 @@ impl Listen<'_> {
         let certificate = sign_in.certificate().clone();
         let tls = Arc::new(https_config(certificate.clone())?);
         let incoming = with_address(accept(socket, tls, BROWSERS, self.shutdown.clone()));
-        let dashboard_sessions =
-            DashboardSessions::new(self.server.clone(), sign_in, InProcessClient::new(self.for_users(serves)));
+        let dashboard_sessions = DashboardSessions::new(
+            self.server.clone(),
+            sign_in,
+            InProcessClient::new(self.for_users(self.admin_routes(), serves)),
+        );
         let (stop, served) =
             (self.shutdown.clone(), dashboard::serve(incoming, dashboard_sessions, self.shutdown.clone()));
         Ok(async {

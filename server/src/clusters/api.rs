@@ -22,7 +22,9 @@ use super::{
 };
 use crate::api::admin::{
     RpcResult,
-    call::{read_mutation, read_request},
+    call::{read_mutation, read_request, workers_only},
+    confine::scope,
+    page::page,
     resolve,
 };
 use crate::enrolment::wire::token;
@@ -69,7 +71,13 @@ pub(crate) async fn apply(
     server: &Server,
     mut request: Request<ApplyClusterRequest>,
 ) -> RpcResult<ApplyClusterResponse> {
+    let is_preview = workers_only(server, &request);
+    if is_preview && !request.get_ref().dry_run {
+        let why = "without it, a cluster file can only be compared: `muster cluster diff`";
+        return Err(propose_status(muster_state::Refusal::NeedsAdministrator(why.into()).into()));
+    }
     let files = take_contents(request.get_mut().manifests.as_mut());
+    let scope = crate::api::admin::confine::scope(server, &request)?;
     let mut managed = ManifestFiles { files: std::mem::take(&mut request.get_mut().files) };
     let managed = take_contents(Some(&mut managed)).into_iter().flatten().collect();
     let (request, mut body) = read_mutation(server, request)?;
@@ -78,13 +86,25 @@ pub(crate) async fn apply(
     let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
     let wire_spec = (&spec).into();
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
-    let releases = maintenance::api::parse_releases(body.releases).map_err(operation_status)?;
+    let releases = maintenance::api::parse_releases(body.releases);
     let options = maintenance::api::parse_options(body.options).map_err(operation_status)?;
-    let params =
-        ApplyClusterParams { spec, tokens, dry_run, force, already_applied, files: managed, releases, options };
+    let params = ApplyClusterParams {
+        spec,
+        tokens,
+        dry_run,
+        is_preview,
+        scope,
+        resource_version: body.resource_version,
+        force,
+        already_applied,
+        files: managed,
+        releases,
+        options,
+    };
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
     let mut applied = Box::pin(apply::run(server, request.clone(), params)).await.map_err(operation_status)?;
     if let Some(manifests) = manifests {
+        let manifests = if is_preview { manifests.compared_by_name() } else { manifests };
         apply::manifests(server, request, manifests, &mut applied, body.dry_run).await.map_err(operation_status)?;
     }
     let Applied { cluster, outcome, changes, notes, plan } = applied;
@@ -107,7 +127,8 @@ pub(crate) async fn apply(
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
-    let cluster_filter = read_request(request)?.cluster;
+    let scope = scope(server, &request)?;
+    let ListClustersRequest { cluster: cluster_filter, page_size, page_token } = read_request(request)?;
     let ids = server.store.read(|state| match cluster_filter.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
         text => {
@@ -116,8 +137,10 @@ pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
     });
     // Use one read per cluster: reads block the state machine, and rendering counts the cluster's
     // nodes.
-    let items = ids.map_err(operation_status)?.iter().map(|id| view(server, id)).collect();
-    Ok(Response::new(ClusterList { items }))
+    let view = |id: &ClusterId| scope.includes(Some(id)).then(|| view(server, id));
+    let (items, next_page_token) =
+        page(ids.map_err(operation_status)?, (page_size, &page_token), ClusterId::to_string, view);
+    Ok(Response::new(ClusterList { items, next_page_token }))
 }
 
 pub(crate) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
@@ -151,14 +174,14 @@ pub(crate) async fn remove_etcd_member(
 }
 
 pub(crate) fn list_locks(server: &Server, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
-    let ListLocksRequest { cluster } = read_request(request)?;
+    let (scope, ListLocksRequest { cluster }) = (scope(server, &request)?, read_request(request)?);
     let ids = server.store.read(|state| match cluster.as_str() {
         "" => Ok(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
         text => Ok(vec![resolve::cluster(state, "cluster", text)?.id.clone()]),
     });
     let of_cluster = |id: &ClusterId| {
         server.store.read(|state| {
-            let cluster = state.clusters.get(id)?;
+            let cluster = state.clusters.get(id).filter(|_| scope.includes(Some(id)))?;
             Some(lock::KINDS.map(|kind| lock::render(state, cluster, kind)))
         })
     };

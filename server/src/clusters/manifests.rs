@@ -17,6 +17,7 @@ pub struct ValidatedManifests {
     files: Vec<String>,
     objects: Objects,
     packed: Zeroizing<Vec<u8>>,
+    compares_content: bool,
 }
 
 /// Parses and validates manifest files, given as `(name, content)` pairs. Call this before storing
@@ -31,7 +32,7 @@ pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<ValidatedM
     let read = move || {
         let names: Vec<String> = files.iter().map(|(name, _)| claim::word(name)).collect();
         let objects = Objects::read(names.iter().zip(&files).map(|(name, (_, text))| (name.as_str(), text.as_str())))?;
-        Ok::<_, String>(ValidatedManifests { packed: objects.pack()?, files: names, objects })
+        Ok::<_, String>(ValidatedManifests { packed: objects.pack()?, files: names, objects, compares_content: true })
     };
     // Parsing megabytes of YAML would block the async runtime.
     let checked = tokio::task::spawn_blocking(read).await.context("reading manifests")?;
@@ -39,6 +40,11 @@ pub async fn check(files: Vec<(String, Zeroizing<String>)>) -> Result<ValidatedM
 }
 
 impl ValidatedManifests {
+    /// Makes a comparison ignore the content, so that the caller cannot test guesses of the stored one.
+    pub(crate) fn compared_by_name(self) -> Self {
+        Self { compares_content: false, ..self }
+    }
+
     /// Compares these manifests with the cluster's stored ones. Returns a one-line summary of the
     /// changes, or `None` if there are none. The summary never includes manifest content.
     pub(crate) fn change(&self, server: &Server, cluster: &Cluster) -> anyhow::Result<Option<String>> {
@@ -47,7 +53,7 @@ impl ValidatedManifests {
         if before != self.files.as_slice() {
             return Ok(Some(format!("{FIELD}: {} → {}", list(before), list(&self.files))));
         }
-        let differs = open(server, cluster)? != self.objects;
+        let differs = self.compares_content && open(server, cluster)? != self.objects;
         Ok(differs.then(|| format!("{FIELD}: objects in {} have changed", list(before))))
     }
 

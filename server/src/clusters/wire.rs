@@ -22,24 +22,16 @@ use crate::{context::OperationError, maintenance::cluster_version};
 /// Parses a cluster spec from a request. Checks that depend on Kubernetes or on other records run
 /// later.
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
-    let json = wire.map(|spec| spec.json).filter(|json| !json.is_empty());
-    let json = json.ok_or_else(|| OperationError::invalid("spec", "is required"))?;
+    let wire = wire.filter(|spec| *spec != WireSpec::default());
+    let json = wire.ok_or_else(|| OperationError::invalid("spec", "is required"))?.to_json().to_string();
     let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
-    if spec.manifests.is_some() {
+    // An imported cluster's stored feature gates are merged into these before the spec is checked.
+    let gates = &spec.kubeadm.cluster["featureGates"];
+    if !gates.is_null() && !gates.is_object() {
         return Err(OperationError::invalid(
-            "spec.manifests",
-            "send the file contents in the request's `manifests` field instead",
+            "spec.kubeadm.cluster.featureGates",
+            "must be a mapping of names to values",
         ));
-    }
-    // These must be mappings: an imported cluster's stored settings are merged into them before the
-    // spec is checked.
-    for (field, value) in [("", &spec.kubeadm.cluster), (".featureGates", &spec.kubeadm.cluster["featureGates"])] {
-        if !value.is_null() && !value.is_object() {
-            return Err(OperationError::invalid(
-                format!("spec.kubeadm.cluster{field}"),
-                "must be a mapping of names to values",
-            ));
-        }
     }
     Ok(spec)
 }
@@ -65,6 +57,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         spec: Some((&cluster.spec).into()),
         running_version: cluster_version::observed(cluster).map(|it| it.to_string()).unwrap_or_default(),
         revision: cluster.revision,
+        resource_version: super::api::apply::resource_version(cluster),
         origin: cluster.origin.to_string(),
         ca_pins: ca.map(|ca| ca.pins.clone()).unwrap_or_default(),
         ca_certificate_pem: ca.map(|ca| ca.pem.clone()).unwrap_or_default(),

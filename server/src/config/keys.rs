@@ -31,7 +31,7 @@ pub(super) const KNOWN: [(&str, &[&str]); 9] = [
     ("boot", &["files", "urls", "kernel", "initrd", "args", "profiles"]),
     ("snapshots", &["max_size_mib", "min_free_mib"]),
     ("backups", &["destination", "recipient", "interval", "keep", "s3_credentials_file", "s3_ca_file"]),
-    ("seal", &["kind", "path", "previous"]),
+    ("seal", &["kind", "command", "path", "previous"]),
     ("log", &["format", "level", "traces"]),
 ];
 

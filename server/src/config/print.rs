@@ -176,11 +176,13 @@ fn seal(config: &Config) -> String {
     let (kind, instead) = match config.seal.kind {
         SealKind::File => ("file", config.seal_path().display().to_string()),
         SealKind::Credential => ("credential", "the credential seal-key".to_owned()),
+        SealKind::Command => ("command", "none".to_owned()),
         SealKind::Passphrase => ("passphrase", "the credential seal-passphrase, or a prompt".to_owned()),
     };
     format!(
-        "[seal]\n# credential (systemd) | file | passphrase\nkind = {kind}\n{path}\n{previous}\n",
+        "[seal]\n# credential (systemd) | file | command | passphrase\nkind = {kind}\n# A program that prints the key, and its arguments.\ncommand = {command}\n{path}\n{previous}\n",
         kind = quoted(kind),
+        command = list(&config.seal.command),
         path = optional("path", path(&config.seal.path), &instead),
         previous = optional("previous", path(&config.seal.previous), "none"),
     )

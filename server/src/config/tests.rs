@@ -33,7 +33,8 @@ fn mk_full() -> Config {
         ..Backups::default()
     };
     config.seal = Seal {
-        kind: SealKind::Passphrase,
+        kind: SealKind::Command,
+        command: vec!["vault".into(), "read".into()],
         path: Some(PathBuf::from("/run/a \"quoted\" path")),
         previous: Some(PathBuf::from("/run/b")),
     };

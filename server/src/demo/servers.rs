@@ -109,7 +109,7 @@ impl Servers {
     pub(super) async fn start_fleet(&mut self, count: u32) -> anyhow::Result<Context> {
         let first = self.start_first().await?;
         let session = Session::from_context(&first, None)?;
-        let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+        let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
         for number in 2..=count {
             self.add(&session, &status.root_pin).await.with_context(|| format!("adding server {number}"))?;
         }
@@ -152,7 +152,7 @@ impl Servers {
         let child = serve.spawn().context("failed to start `muster serve`")?;
         self.processes.push(Process { id: server.id, ports, child, killed: false });
         let promote = ServerRequest { request_id: request_id(), server: server.id };
-        session.call(async |mut client| client.promote_server(promote.clone()).await).await?;
+        session.call(async |client| client.servers().promote_server(promote.clone()).await).await?;
         let is_voter = |other: &Server| other.id == server.id && other.role == "voter" && other.has_data_keys;
         self.wait_for(session, "the server to become a voter", is_voter).await?;
         Ok(())
@@ -161,7 +161,7 @@ impl Servers {
     /// Writes a client context that lists all servers.
     async fn write_full_context(&self, session: &Session, first: Context) -> anyhow::Result<Context> {
         let request = ListServersRequest::default();
-        let servers = session.call(async |mut client| client.list_servers(request).await).await?.items;
+        let servers = session.call(async |client| client.servers().list_servers(request).await).await?.items;
         let servers = servers.into_iter().flat_map(|server| server.user_urls).collect();
         let context = Context { servers, ..first };
         context::write_first_context(&self.context_file(), "demo", &context, None)?;
@@ -349,7 +349,7 @@ async fn server_token(session: &Session) -> anyhow::Result<MusterToken> {
         key_sha256: token.key_sha256().to_vec(),
         ttl_seconds: 0,
     };
-    session.call(async |mut client| client.create_server_token(request.clone()).await).await?;
+    session.call(async |client| client.tokens().create_server_token(request.clone()).await).await?;
     Ok(token)
 }
 
@@ -360,7 +360,7 @@ async fn approve(session: &Session, server: &Server) -> anyhow::Result<()> {
         server: server.id,
         key_fingerprint: server.key_fingerprint.clone(),
     };
-    session.call(async |mut client| client.approve_server(request.clone()).await).await?;
+    session.call(async |client| client.servers().approve_server(request.clone()).await).await?;
     Ok(())
 }
 

@@ -106,7 +106,8 @@ impl Upgrade<'_> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
         let (request, started) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());
         while started.elapsed() < STALL_TIMEOUT {
-            let planes = self.session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+            let planes =
+                self.session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
             if planes.iter().flat_map(|node| &node.preflight).any(|report| report.simulated_faults == faults) {
                 return Ok(());
             }
@@ -122,10 +123,11 @@ impl Upgrade<'_> {
             releases: vec![UpgradeRelease { version: TARGET_VERSION.into(), ..UpgradeRelease::default() }],
             options: Some(RolloutOptions { allow_unknown_version: true, ..RolloutOptions::default() }),
         };
-        let mut responses = self.session.call(async |mut client| client.plan_upgrade(request.clone()).await).await?;
+        let mut responses =
+            self.session.call(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
         let plan = responses.message().await?.context("the server returned no upgrade plan")?;
         ensure!(plan.blockers.is_empty(), "cannot start the upgrade: {}", plan.blockers.join("; "));
-        self.session.call(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
+        self.session.call(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
         self.progress.print_line(&format!("Starting the upgrade from {} to {TARGET_VERSION}.", plan.from));
         self.progress.show_on_dashboard(&format!("The demo upgrades all machines to {TARGET_VERSION}."));
         Ok(())
@@ -154,7 +156,7 @@ impl Upgrade<'_> {
         let node =
             all.into_iter().find(has_failed).with_context(|| format!("expected the upgrade of {name} to fail"))?.id;
         let request = NodeRequest { request_id: request_id(), node, ..NodeRequest::default() };
-        self.session.call(async |mut client| client.retry_node(request.clone()).await).await?;
+        self.session.call(async |client| client.nodes().retry_node(request.clone()).await).await?;
         Ok(())
     }
 }

@@ -13,17 +13,17 @@ use muster_proto::admin::v1::{
 use muster_secrets::pki::{certificates_to_pem, not_after_ms};
 use muster_state::{
     Phase, State,
-    record::{Node, Role, TokenStatus, UserRole},
+    record::{Node, Role, TokenStatus, UserRole, UserScope},
 };
 use rustls_pki_types::CertificateDer;
 use tonic::{Request, Response, Status};
 
 use crate::{
-    api::admin::{RpcResult, call::role},
+    api::admin::{RpcResult, call::role, confine::scope},
     users::api::wire_role,
 };
 use crate::{
-    api::{caller, status::read_status, wire::time::timestamp},
+    api::{status::read_status, wire::time::timestamp},
     context::Server,
     releases::{Release, ReleaseFile},
     servers::wire::{self as wire, ServerSelection},
@@ -36,29 +36,30 @@ use crate::{nodes, servers::raft_group};
 const LISTED_FULL_NETWORKS_MAX: usize = 16;
 
 pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
-    caller::user(request)?;
+    let scope = scope(server, request)?;
     let (seen, confirmed) = raft_group::best_effort_status(server).await;
     if let Err(error) = &confirmed
         && request.get_ref().confirmed
     {
         return Err(read_status(error));
     }
-    render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, role(server, request)).map(Response::new)
+    render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, (role(server, request), &scope))
+        .map(Response::new)
 }
 
 /// Builds the fleet overview for `muster status`. `seen` is the last known status of the Raft
-/// group, and `stale` is true if a quorum has not confirmed it. `role` is the caller's role.
+/// group, and `stale` is true if a quorum has not confirmed it. `role` and `scope` are the caller's.
 pub(crate) fn render(
     server: &Server,
     (seen, stale): (&Group, bool),
     cluster: &str,
-    role: UserRole,
+    (role, scope): (UserRole, &UserScope),
 ) -> Result<Overview, Status> {
     let (raft, now_ms) = (server.store.status(), server.store.now_ms());
     let pin = server.anchors.get().pin();
     let (of_state, servers) = server
         .store
-        .read(|state| (from_state(state, now_ms, cluster), wire::items(state, seen, ServerSelection::Present)));
+        .read(|state| (from_state(state, now_ms, cluster, scope), wire::items(state, seen, ServerSelection::Present)));
     Ok(Overview {
         fleet: server.fleet.to_string(),
         server_id: raft.id,
@@ -71,7 +72,7 @@ pub(crate) fn render(
         enrolment_urls: server.urls().enrolment,
         boot_urls: server.boot_urls(),
         boot: server.releases.find("current").map(boot_release),
-        servers,
+        servers: if scope.is_fleet() { servers } else { Vec::new() },
         role: wire_role(role).into(),
         server_time: timestamp(server.store.clock_ms()),
         ..of_state
@@ -84,33 +85,41 @@ fn boot_release(release: &Release) -> BootRelease {
 }
 
 /// Builds the part of the fleet overview that comes from the replicated state.
-pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str) -> Overview {
-    Overview {
+pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str, scope: &UserScope) -> Overview {
+    let connected = state.nodes.values().filter(|node| node.attached.is_some() && scope.includes_node(state, node));
+    let of_clusters = Overview {
         version: program::version(),
         sealed: false,
         server_time: timestamp(now_ms),
-        nodes: nodes_by_phase(state, cluster),
-        connected_agents: count(state.nodes.values().filter(|node| node.attached.is_some()).count()),
-        tokens_live: tokens_live(state, now_ms),
-        certificates: certificates(state),
+        nodes: nodes_by_phase(state, cluster, scope),
+        connected_agents: count(connected.count()),
+        tokens_live: tokens_live(state, now_ms, scope),
+        certificates: certificates(state, scope),
         state_version: state.version.0.into(),
+        user_clusters: scope.names(state),
+        ..Overview::default()
+    };
+    if !scope.is_fleet() {
+        return of_clusters;
+    }
+    Overview {
         rollback: state.rollback_warning(now_ms).unwrap_or_default().to_string(),
         full_networks: state.full_networks().take(LISTED_FULL_NETWORKS_MAX).map(str::to_owned).collect(),
         upgrade: wire::upgrade(state),
         backups: state.are_backups_overdue(now_ms).map(|_| backups::render(state, now_ms)),
-        ..Overview::default()
+        ..of_clusters
     }
 }
 
 /// Counts nodes by role and phase, in one cluster or in all if `cluster` is empty. Unapproved
 /// machines have no role.
-fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
+fn nodes_by_phase(state: &State, cluster: &str, scope: &UserScope) -> Vec<PhaseCount> {
     let only = state.clusters.values().find(|one| one.spec.name == cluster).map(|one| &one.id);
     let is_in_scope = |node: &&Node| {
         cluster.is_empty() || (only.is_some() && node.placement().map(|placement| &placement.cluster) == only)
     };
     let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
-    for node in state.nodes.values().filter(is_in_scope) {
+    for node in state.nodes.values().filter(is_in_scope).filter(|node| scope.includes_node(state, node)) {
         *counts
             .entry((node.placement().map(|placement| placement.role), node.phase, node.disconnection().is_some()))
             .or_default() += 1;
@@ -125,20 +134,22 @@ fn nodes_by_phase(state: &State, cluster: &str) -> Vec<PhaseCount> {
 }
 
 /// Counts the enrolment and bootstrap tokens that are currently valid.
-fn tokens_live(state: &State, now_ms: u64) -> u32 {
+fn tokens_live(state: &State, now_ms: u64, scope: &UserScope) -> u32 {
     let enrolment = state.enrolment_tokens.values().filter(|token| token.approval_status(now_ms) == TokenStatus::Live);
     let bootstrap = state.bootstrap_tokens.values().filter(|token| token.is_live(now_ms));
-    count(enrolment.count() + bootstrap.count())
+    let clusters = enrolment.map(|token| &token.cluster).chain(bootstrap.map(|token| &token.cluster));
+    count(clusters.filter(|cluster| scope.includes(Some(cluster))).count())
 }
 
 /// Returns the expiry times of the fleet's CAs and of each cluster's CAs.
-fn certificates(state: &State) -> Vec<CertificateExpiry> {
+fn certificates(state: &State, scope: &UserScope) -> Vec<CertificateExpiry> {
     let expiry = |name: String, ms: Option<u64>| CertificateExpiry { name, not_after: ms.and_then(timestamp) };
     let of_der = |name: String, der: &[u8]| expiry(name, not_after_ms(&CertificateDer::from(der)).ok());
     let root = state.fleet.iter().map(|fleet| of_der("fleet/root".into(), &fleet.root.0));
     let intermediates = state.fleet.iter().flat_map(|fleet| &fleet.intermediates);
     let intermediates = intermediates.map(|(role, der)| of_der(format!("fleet/{role}"), &der.0));
-    let clusters = state.clusters.values().flat_map(|cluster| cluster.certificates.iter().map(move |ca| (cluster, ca)));
+    let clusters = state.clusters.values().filter(|cluster| scope.includes(Some(&cluster.id)));
+    let clusters = clusters.flat_map(|cluster| cluster.certificates.iter().map(move |ca| (cluster, ca)));
     let clusters =
         clusters.map(|(cluster, ca)| expiry(format!("{}/{}", cluster.spec.name, ca.name), Some(ca.not_after_ms)));
     root.chain(intermediates).chain(clusters).collect()

@@ -31,6 +31,7 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
     };
     let source = match config.seal.kind {
         SealKind::File => KeySource::File(config.seal_path()),
+        SealKind::Command => KeySource::Command(config.seal.command.clone()),
         SealKind::Credential => match &config.seal.path {
             Some(path) => KeySource::File(path.clone()),
             None => KeySource::Credential { directory: credentials()?, name: KEY.into() },
@@ -80,7 +81,7 @@ pub fn require_credential(config: &Config) -> anyhow::Result<()> {
 pub fn load_previous(config: &Config) -> anyhow::Result<Option<SealKey>> {
     let Some(path) = &config.seal.previous else { return Ok(None) };
     let source = match config.seal.kind {
-        SealKind::File | SealKind::Credential => KeySource::File(path.clone()),
+        SealKind::File | SealKind::Credential | SealKind::Command => KeySource::File(path.clone()),
         SealKind::Passphrase => KeySource::Passphrase(PassphraseSource::File(path.clone())),
     };
     let mut process_environment = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     JobId, NodeId, State,
     command::{CancelJob, ReleaseLock, SubmitJob},
-    record::{self, JobKind, Node},
+    record::{self, JobKind, Node, UserScope},
 };
 use tonic::{Request, Response, Status};
 
@@ -14,6 +14,8 @@ use super::wire::lock;
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request, workers_only},
+    confine::scope,
+    page::page,
     resolve,
 };
 use crate::clusters::wire::etcd;
@@ -56,22 +58,27 @@ fn view(server: &Server, id: &JobId) -> Response<Job> {
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
-    let list_request = read_request(request)?;
-    let items = server.store.read(|state| matching_jobs(state, &list_request)).map_err(operation_status)?;
-    Ok(Response::new(JobList { items }))
+    let (scope, list_request) = (scope(server, &request)?, read_request(request)?);
+    server.store.read(|state| matching_jobs(state, &list_request, &scope)).map(Response::new).map_err(operation_status)
 }
 
-fn matching_jobs(state: &State, list_request: &ListJobsRequest) -> Result<Vec<Job>, OperationError> {
+fn matching_jobs(state: &State, list_request: &ListJobsRequest, scope: &UserScope) -> Result<JobList, OperationError> {
     let nodes: Vec<&Node> = match (list_request.node.as_str(), list_request.cluster.as_str()) {
-        ("", "") => state.nodes.values().collect(),
+        ("", "") => state.nodes.values().filter(|node| scope.includes_node(state, node)).collect(),
         ("", cluster) => state.nodes_of(&resolve::cluster(state, "cluster", cluster)?.id).collect(),
         (node, _) => vec![resolve::node(state, "node", node)?],
     };
     let steps = nodes.iter().filter(|_| !list_request.node.is_empty()).flat_map(|node| &node.steps);
     let mut jobs: Vec<&record::Job> = steps.chain(nodes.iter().flat_map(|node| &node.jobs)).collect();
     jobs.sort_by_key(|job| job.created_ms);
-    let too_old = jobs.len().saturating_sub(LISTED_MAX);
-    Ok(jobs.into_iter().skip(too_old).map(|job| super::wire::render(state, job)).collect())
+    let size = list_request.page_size.min(LISTED_MAX as u32);
+    if size == 0 {
+        jobs.drain(..jobs.len().saturating_sub(LISTED_MAX));
+    }
+    let key = |job: &&record::Job| format!("{:020}/{}", job.created_ms, job.id);
+    let (items, next_page_token) =
+        page(jobs, (size, &list_request.page_token), key, |job| Some(super::wire::render(state, job)));
+    Ok(JobList { items, next_page_token })
 }
 
 pub(crate) async fn release_lock(

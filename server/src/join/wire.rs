@@ -2,7 +2,9 @@
 
 pub mod report;
 
-use muster_proto::join::v1::{Instruction as Wire, Step as WireStep};
+use muster_cluster::JobKind;
+use muster_proto::convert;
+use muster_proto::join::v1::{Instruction as Wire, Step as WireStep, step::Argument};
 use muster_state::record::{JobInput, Task};
 
 use super::instruction::{Instruction, InstructionJob};
@@ -23,28 +25,33 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
         kubernetes_version: now.kubernetes_version.clone(),
         wants_firmware_key: now.wants_firmware_key,
         wants_tunnel: now.wants_tunnel,
-        virtual_ips_json: if now.virtual_ips.is_empty() {
-            String::new()
-        } else {
-            serde_json::json!(now.virtual_ips).to_string()
-        },
+        virtual_ips: now.virtual_ips.iter().filter_map(convert).collect(),
         removed_servers: now.removed_servers.clone(),
-        requirements_json: now.requirements.as_ref().map(|it| serde_json::json!(it).to_string()).unwrap_or_default(),
+        requirements: now.requirements.as_ref().and_then(convert),
+    }
+}
+
+fn argument(job: &InstructionJob) -> Option<Argument> {
+    if let Some(settings) = &job.certificates {
+        return convert(settings).map(Argument::Renewal);
+    }
+    let update = |json: &str| serde_json::from_str(json).ok().map(Argument::Update);
+    let text = |text: &String| (!text.is_empty()).then(|| Argument::Text(text.clone()));
+    match &job.input {
+        JobInput::Step => job.restore.as_ref().and_then(convert).map(Argument::Restore),
+        JobInput::Task(task) => match &**task {
+            Task::TakeSnapshot(snapshot) => convert(snapshot).map(Argument::Snapshot),
+            Task::CheckUpdate(target) => update(target),
+            Task::Restore(target) => convert(target).map(Argument::Restore),
+            Task::CheckVirtualIp(requirement) => convert(requirement).map(Argument::VirtualIp),
+            Task::ReconcileMachine(settings) => convert(settings).map(Argument::Machine),
+        },
+        JobInput::Maintenance(argument) if job.kind != JobKind::Reboot => update(argument).or_else(|| text(argument)),
+        JobInput::Order(argument) | JobInput::Maintenance(argument) => text(argument),
     }
 }
 
 fn step(job: &InstructionJob) -> WireStep {
-    let argument = match &job.input {
-        JobInput::Step => job.restore.as_ref().map(|target| serde_json::json!(target).to_string()).unwrap_or_default(),
-        JobInput::Task(task) => match &**task {
-            Task::TakeSnapshot(snapshot) => serde_json::json!(snapshot).to_string(),
-            Task::CheckUpdate(argument) => argument.clone(),
-            Task::Restore(target) => serde_json::json!(target).to_string(),
-            Task::CheckVirtualIp(requirement) => serde_json::json!(requirement).to_string(),
-            Task::ReconcileMachine(settings) => serde_json::json!(settings).to_string(),
-        },
-        JobInput::Order(argument) | JobInput::Maintenance(argument) => argument.clone(),
-    };
     WireStep {
         id: job.id.to_string(),
         kind: job.kind.to_string(),
@@ -52,6 +59,6 @@ fn step(job: &InstructionJob) -> WireStep {
         done: job.done,
         payload: None,
         limit_ms: job.kind.limit_ms(),
-        argument: job.certificates.map_or(argument, |settings| serde_json::json!(settings).to_string()),
+        argument: argument(job),
     }
 }

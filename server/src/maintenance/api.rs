@@ -147,16 +147,14 @@ fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<StartRollout, S
     Ok(StartRollout {
         cluster: cluster(server, &body.cluster)?,
         from: String::new(),
-        releases: parse_releases(body.releases).map_err(operation_status)?,
+        releases: parse_releases(body.releases),
         options: parse_options(body.options).map_err(operation_status)?,
     })
 }
 
-pub(crate) fn parse_releases(releases: Vec<UpgradeRelease>) -> Result<Vec<Release>, OperationError> {
-    let release = |UpgradeRelease { version, files_json }| {
-        let files = if files_json.is_empty() { Ok(Vec::new()) } else { serde_json::from_str(&files_json) };
-        files.map(|files| Release { version, files }).map_err(|it| OperationError::invalid("files_json", it))
-    };
+pub(crate) fn parse_releases(releases: Vec<UpgradeRelease>) -> Vec<Release> {
+    let release =
+        |UpgradeRelease { version, files }| Release { version, files: files.into_iter().map(Into::into).collect() };
     releases.into_iter().map(release).collect()
 }
 

@@ -71,7 +71,8 @@ pub(crate) fn open(server: &Server, cluster: &Cluster, generation: &Generation) 
 }
 
 /// Returns the configuration versions to roll out so that `cluster` matches `spec` and the files in
-/// `contents`. A file that is absent from `contents` keeps its stored content.
+/// `contents`. A file that is absent from `contents` keeps its stored content. A preview omits the
+/// encryption checks, whose results describe the content.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] if the change of the encryption configuration is unsafe, or
@@ -81,6 +82,7 @@ pub(crate) fn next(
     cluster: &Cluster,
     spec: &ClusterSpec,
     mut contents: Contents,
+    is_preview: bool,
 ) -> Result<NextGenerations, OperationError> {
     let stored = cluster.configuration.generations().map(|it| Ok((it, open(server, cluster, it)?)));
     let stored = stored.collect::<anyhow::Result<Vec<(&Generation, Contents)>>>()?;
@@ -107,8 +109,11 @@ pub(crate) fn next(
     }
     check_removed_files(&desired.settings, spec)?;
     let running: Vec<_> = stored.iter().filter(|(it, _)| it.started).map(|(it, own)| (&it.settings, own)).collect();
-    let EncryptionPlan { intermediate, removed, notes } =
-        plan_encryption(server, cluster, &running, (&wanted, contents))?;
+    let EncryptionPlan { intermediate, removed, notes } = if is_preview {
+        EncryptionPlan::default()
+    } else {
+        plan_encryption(server, cluster, &running, (&wanted, contents))?
+    };
     let intermediate = intermediate.map(|file| contents.clone().into_iter().chain([file]).collect::<Contents>());
     let needs_certificates = cluster.initialised && !running.iter().all(|(it, _)| it.certifies(&wanted.endpoint));
     let first = intermediate.as_ref().or(needs_certificates.then_some(contents));

@@ -11,13 +11,15 @@ use muster_proto::enrolment::v1::Phase;
 use muster_state::{
     ClusterId, NodeId, Refusal, State,
     command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode},
-    record::{Node as Record, Role},
+    record::{Node as Record, Role, UserScope},
 };
 use tonic::{Request, Response};
 
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request, workers_only},
+    confine::scope,
+    page::page,
     resolve::{self, NodeSelector},
 };
 use crate::{
@@ -110,10 +112,14 @@ pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, wo
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
-    let (workers_only, list_request) = (workers_only(server, &request), read_request(request)?);
+    let (workers_only, scope) = (workers_only(server, &request), scope(server, &request)?);
+    let list_request = read_request(request)?;
+    let (size, token) = (list_request.page_size, list_request.page_token.clone());
     let filter = server.store.read(|state| Filter::of(state, list_request, workers_only)).map_err(operation_status)?;
-    let ids = filter.ids(server);
-    Ok(Response::new(NodeList { items: ids.iter().filter_map(|id| filter.view(server, id)).collect() }))
+    let filter = filter.within(scope);
+    let (items, next_page_token) =
+        page(filter.ids(server), (size, &token), NodeId::to_string, |id| filter.view(server, id));
+    Ok(Response::new(NodeList { items, next_page_token }))
 }
 
 /// The node filter of a list or watch request. The default matches all nodes.
@@ -128,6 +134,7 @@ pub(crate) struct Filter {
     suggest_name_for: Option<(ClusterId, String)>,
     /// Whether the caller lacks the administrator role.
     workers_only: bool,
+    scope: UserScope,
 }
 
 impl Filter {
@@ -138,7 +145,8 @@ impl Filter {
         list_request: ListNodesRequest,
         workers_only: bool,
     ) -> Result<Self, OperationError> {
-        let ListNodesRequest { node, cluster, phase, pool, role, suggest_name_for } = list_request;
+        let ListNodesRequest { node, cluster, phase, pool, role, suggest_name_for, page_size: _, page_token: _ } =
+            list_request;
         let resolve_pool = |(cluster, pool): (&str, &str)| {
             resolve::cluster(state, "suggest_name_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
         };
@@ -150,17 +158,26 @@ impl Filter {
             pool,
             suggest_name_for: suggest_name_for.split_once('/').map(resolve_pool).transpose()?,
             workers_only,
+            scope: UserScope::default(),
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
                 .transpose()?,
         })
     }
 
+    /// Limits the filter to the nodes in `scope`.
+    pub(crate) fn within(self, scope: UserScope) -> Self {
+        Self { scope, ..self }
+    }
+
     /// Returns the ids of the nodes that may match the filter.
     pub(crate) fn ids(&self, server: &Server) -> Vec<NodeId> {
         match &self.selector {
             Some(NodeSelector::Known(ids)) => ids.clone(),
-            Some(NodeSelector::Unknown(_)) | None => server.store.read(|state| state.nodes.keys().cloned().collect()),
+            Some(NodeSelector::Unknown(_)) | None => server.store.read(|state| {
+                let nodes = state.nodes.values().filter(|node| self.scope.includes_node(state, node));
+                nodes.map(|node| node.id.clone()).collect()
+            }),
         }
     }
 
@@ -186,7 +203,7 @@ impl Filter {
         let is_placed = (self.pool.is_empty() || self.pool == pool) && (self.role.is_none() || self.role == role);
         let in_cluster = self.cluster.as_ref().is_none_or(|cluster| super::wire::cluster_of(node) == Some(cluster));
         let in_phase = self.phase == Phase::Unspecified || self.phase == super::wire::phase(node.phase);
-        is_selected && is_placed && in_cluster && in_phase
+        is_selected && is_placed && in_cluster && in_phase && self.scope.includes_node(state, node)
     }
 }
 

@@ -8,9 +8,9 @@ use muster_proto::admin::v1::{
 };
 use muster_secrets::pki::IssuedCertificate;
 use muster_state::{
-    Refusal,
+    Refusal, State,
     command::RevokeUser,
-    record::{User, UserRole},
+    record::{User, UserRole, UserScope},
     users::grants::Grant,
 };
 use tonic::{Request, Response};
@@ -20,6 +20,8 @@ use crate::api::admin::call;
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
+    page::page,
+    resolve,
 };
 use crate::{
     api::{
@@ -33,18 +35,22 @@ use crate::{
 
 pub(crate) fn list(server: &Server, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
     let caller_name = caller::user(&request)?.name;
-    let ListUsersRequest { grants_of } = read_request(request)?;
-    let mut items: Vec<WireUser> =
-        server.store.read(|state| state.users.iter().map(|(name, known)| render_user(name, known)).collect());
+    let ListUsersRequest { grants_of, page_size, page_token } = read_request(request)?;
+    let (mut items, next_page_token) = server.store.read(|state| {
+        let (users, at) = (state.users.iter().collect(), (page_size, page_token.as_str()));
+        page(users, at, |(name, _)| (*name).clone(), |(name, known)| Some(render_user(state, name, known)))
+    });
     if let Some(selected) = items.iter_mut().find(|user| user.name == grants_of) {
         selected.grants = grants(server, &grants_of, &caller_name);
         selected.cluster_certificates = live_certificates(server, &grants_of);
     }
-    Ok(Response::new(UserList { items }))
+    Ok(Response::new(UserList { items, next_page_token }))
 }
 
 pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
-    let (request, AddUserRequest { request_id: _, name, role, csr_der }) = read_mutation(server, request)?;
+    let caller_name = caller::user(&request)?.name;
+    let (request, AddUserRequest { request_id: _, name, role, csr_der, clusters, ttl_seconds }) =
+        read_mutation(server, request)?;
     let role = match WireRole::try_from(role) {
         Ok(WireRole::Viewer) => UserRole::Viewer,
         Ok(WireRole::Approver) => UserRole::Approver,
@@ -53,7 +59,20 @@ pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> Rp
             return Err(operation_status(OperationError::invalid("role", "is required: viewer, approver or admin")));
         }
     };
-    certificate::add(server, request, (name, role), &csr_der).await.map(certificate).map_err(operation_status)
+    let find = |text: &String| match text.as_str() {
+        "" => Err(OperationError::invalid("clusters", "must not contain an empty name")),
+        text => server.store.read(|state| resolve::cluster(state, "clusters", text).map(|cluster| cluster.id.clone())),
+    };
+    let scope = UserScope(clusters.iter().map(find).collect::<Result<_, _>>().map_err(operation_status)?);
+    let ttl_ms = (ttl_seconds > 0).then(|| ttl_seconds.saturating_mul(1000));
+    // Otherwise the caller could outlast its own lifetime under another name.
+    let expires_ms = server.store.read(|state| state.users.get(&caller_name)?.expires_ms);
+    let remaining_ms = expires_ms.map(|at| at.saturating_sub(server.store.clock_ms()));
+    let ttl_ms = ttl_ms.into_iter().chain(remaining_ms).min();
+    certificate::add(server, request, (name, role, scope), ttl_ms, &csr_der)
+        .await
+        .map(certificate)
+        .map_err(operation_status)
 }
 
 pub(crate) async fn renew(server: &Server, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
@@ -71,7 +90,7 @@ pub(crate) async fn revoke(server: &Server, request: Request<RevokeUserRequest>)
     }
     let command = RevokeUser { name: name.clone(), with_all_but: with_grants.then(|| caller_name.clone()) };
     server.store.propose_for(request, command).await.map_err(propose_status)?;
-    let found = server.store.read(|state| state.users.get(&name).map(|known| render_user(&name, known)));
+    let found = server.store.read(|state| state.users.get(&name).map(|known| render_user(state, &name, known)));
     let (grants, cluster_certificates) = (grants(server, &name, &caller_name), live_certificates(server, &name));
     let found = found.map(|found| WireUser { grants, cluster_certificates, ..found });
     found.map(Response::new).ok_or_else(|| propose_status(Refusal::not_found("user", name).into()))
@@ -103,13 +122,15 @@ fn certificate(certified: IssuedCertificate) -> Response<UserCertificate> {
     Response::new(UserCertificate { chain_der, not_after: timestamp(certified.not_after_ms) })
 }
 
-pub(crate) fn render_user(name: &str, known: &User) -> WireUser {
+pub(crate) fn render_user(state: &State, name: &str, known: &User) -> WireUser {
     WireUser {
         name: name.to_owned(),
         role: wire_role(known.role).into(),
         key_fingerprint: known.key.to_string(),
         added: timestamp(known.added_ms),
         revoked: known.revoked_ms.and_then(timestamp),
+        clusters: known.scope.names(state),
+        expires: known.expires_ms.and_then(timestamp),
         grants: Vec::new(),
         cluster_certificates: Vec::new(),
     }

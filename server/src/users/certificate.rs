@@ -4,12 +4,13 @@ use muster_secrets::pki::{CertificateRequest, IssuedCertificate, LeafParams};
 use muster_state::{
     Digest, Request,
     command::{AddUser, RenewUser},
-    record::UserRole,
+    record::{UserRole, UserScope},
 };
 
 use crate::context::{OperationError, Server};
 
 /// Adds a user and issues their certificate. A retry gets another certificate for the same key.
+/// With `ttl_ms`, no renewal extends that lifetime.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`] if the CSR is malformed or names another identity, and
@@ -17,11 +18,13 @@ use crate::context::{OperationError, Server};
 pub async fn add(
     server: &Server,
     request: Request,
-    (name, role): (String, UserRole),
+    (name, role, scope): (String, UserRole, UserScope),
+    ttl_ms: Option<u64>,
     csr: &[u8],
 ) -> Result<IssuedCertificate, OperationError> {
-    let (key, certified) = sign(server, &name, csr)?;
-    server.store.propose_for(request, AddUser { name, key, role, server: None }).await?;
+    let (key, certified) = sign(server, &name, ttl_ms, csr)?;
+    let expires_ms = ttl_ms.map(|_| certified.not_after_ms);
+    server.store.propose_for(request, AddUser { scope, expires_ms, ..AddUser::new(name, key, role) }).await?;
     Ok(certified)
 }
 
@@ -36,7 +39,9 @@ pub async fn renew(
     name: String,
     csr: &[u8],
 ) -> Result<IssuedCertificate, OperationError> {
-    let (key, certified) = sign(server, &name, csr)?;
+    let expires_ms = server.store.read(|state| state.users.get(&name)?.expires_ms);
+    let left_ms = expires_ms.map(|end_ms| end_ms.saturating_sub(server.store.clock_ms()));
+    let (key, certified) = sign(server, &name, left_ms, csr)?;
     server.store.propose_for(request, RenewUser { name, key }).await?;
     Ok(certified)
 }
@@ -44,11 +49,17 @@ pub async fn renew(
 /// Signs a user's CSR. Called before the change is submitted to Raft, so that a signing failure is
 /// never recorded as success. The client receives the certificate only after the change is
 /// committed.
-fn sign(server: &Server, name: &str, csr: &[u8]) -> Result<(Digest, IssuedCertificate), OperationError> {
+fn sign(
+    server: &Server,
+    name: &str,
+    ttl_ms: Option<u64>,
+    csr: &[u8],
+) -> Result<(Digest, IssuedCertificate), OperationError> {
     let keys = server.keys()?;
     let invalid = |error: &dyn std::fmt::Display| OperationError::invalid("csr_der", error);
     let parsed_csr = CertificateRequest::parse(csr).map_err(|error| invalid(&error))?;
-    let terms = LeafParams::user(name);
+    let mut terms = LeafParams::user(name);
+    terms.lifetime_ms = ttl_ms.unwrap_or(terms.lifetime_ms);
     let certified = keys.pki.certify(&parsed_csr, &terms, server.store.clock_ms()).map_err(|error| invalid(&error))?;
     Ok((Digest(*parsed_csr.pin().as_bytes()), certified))
 }

@@ -65,7 +65,8 @@ pub async fn issue(
         .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI SAN"))?;
     let (kubernetes_user, group) = (user_rbac::user(&user), user_rbac::group(role).name);
     let now_ms = server.store.clock_ms();
-    let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000);
+    let user_expires_ms = server.store.read(|state| state.users.get(&user)?.expires_ms).unwrap_or(u64::MAX);
+    let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000).min(user_expires_ms);
     let key = Digest(*request.pin().as_bytes());
     let id = cluster.id.clone();
     let release =

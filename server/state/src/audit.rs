@@ -41,10 +41,7 @@ impl Action {
         let what = match command {
             Command::CreateFleet(it) => msg::fleet(&it.id),
             Command::CreateCluster(it) => msg::cluster(&it.spec.name),
-            Command::UpdateCluster(it) => match &it.rollout {
-                Some(rollout) => msg::upgrade_target(&cluster(&it.id), &rollout.describe()),
-                None => msg::cluster(&cluster(&it.id)),
-            },
+            Command::UpdateCluster(it) => it.describe(state, &cluster(&it.id)),
             Command::DeleteCluster(it) => msg::cluster(&cluster(&it.id)),
             Command::SetCredentials(it) => msg::cluster(&cluster(&it.cluster)),
             Command::SetManifests(it) => msg::manifest_files(
@@ -111,7 +108,7 @@ impl Action {
             Command::RestoreCluster(it) => msg::restore_from_snapshot(&it.snapshot, &cluster(&it.cluster)),
             Command::AddUser(it) => {
                 by = it.server.map_or(by, |server| msg::server(&server));
-                msg::user_with_role(&it.name, &it.role, &it.key)
+                it.describe(state)
             }
             Command::RevokeUser(it) => it.describe(state),
             Command::RenewUser(it) => msg::user(&it.name),

@@ -33,7 +33,7 @@ pub use crate::removal::record::{Removal, RemovalStage, Replacement};
 pub use crate::restore::record::{Restore, RestoreStage};
 pub use crate::servers::record::Comparison;
 pub use crate::servers::record::{ServerRecord, ServerStatus, ServerToken, ServerUrls};
-pub use crate::users::record::{HOST_USER_PREFIX, IssuedCredentials, User, UserRole, host_user};
+pub use crate::users::record::{HOST_USER_PREFIX, IssuedCredentials, User, UserRole, UserScope, host_user};
 pub use event::Event;
 pub use muster_cluster::{
     Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, JobKind, JobKinds, KeyAlgorithm,

@@ -173,6 +173,11 @@ impl State {
         Applied { reply, changes: std::mem::take(&mut self.changes) }
     }
 
+    /// Checks whether a command of `request` has already succeeded.
+    pub fn has_applied(&self, request: &Request) -> bool {
+        self.replies.get(&request.key()).is_some_and(|stored| stored.digest == request.digest && stored.reply.is_ok())
+    }
+
     /// Applies a command idempotently: a repeated request is executed once and gets the same reply
     /// each time.
     fn apply_once(&mut self, request: Request, command: Command, context: Context) -> Result<Reply, Refusal> {

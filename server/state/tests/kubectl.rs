@@ -14,7 +14,7 @@ pub(crate) fn manifests(revision: u64) -> SetManifests {
 }
 
 pub(crate) fn ann() -> AddUser {
-    AddUser { name: "ann".into(), key: digest(71), role: UserRole::Viewer, server: None }
+    AddUser::new("ann".into(), digest(71), UserRole::Viewer)
 }
 
 pub(crate) fn certificate(not_after_ms: u64) -> ReleaseClusterCertificate {

@@ -10,7 +10,7 @@ use muster_state::{
 use crate::world::{World, digest, record_server, server_token};
 
 fn add(name: &str, key: u8, role: UserRole) -> AddUser {
-    AddUser { name: name.into(), key: digest(key), role, server: None }
+    AddUser::new(name.into(), digest(key), role)
 }
 
 fn of_host(server: u64, key: u8) -> AddUser {

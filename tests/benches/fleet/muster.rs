@@ -7,14 +7,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use muster_agent::client::connect;
-use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::AdminClient;
 use muster_proto::admin::v1::{CreateTokenRequest, NodeRequest};
 use muster_tests::raw::{self, Listener};
 use muster_tests::{ClusterFile, Fleet, Server, ServerSettings};
 use muster_trust::{Anchor, client_config};
 use prost::Message as _;
 use rustls::ClientConfig;
-use tonic::transport::Channel;
 
 use crate::agents::{Agent, Identity, enrol};
 use crate::measurements::{FailOver, MAX_CONCURRENT_ATTACHES, attach, prepare};
@@ -111,7 +110,7 @@ impl System for Muster {
         // headers.
         let address = self.url(number, Listener::Users);
         let channel = Box::pin(connect(&address, "muster".try_into()?, self.user.clone())).await?;
-        let client = AdminServiceClient::new(channel);
+        let client = AdminClient::new(channel);
         Ok(User { client, next: self.next.clone(), nodes: self.nodes.clone() })
     }
 
@@ -130,7 +129,7 @@ impl System for Muster {
 /// A user's connection to the admin API.
 #[derive(Clone)]
 pub(crate) struct User {
-    client: AdminServiceClient<Channel>,
+    client: AdminClient,
     next: Arc<AtomicU64>,
     nodes: Arc<[String]>,
 }
@@ -163,25 +162,25 @@ impl Writer for User {
         let filling = COMMAND_BYTES.saturating_sub(request.encoded_len());
         let label = |number: u8| format!("label.label-{number}={}", "x".repeat(filling / 2 - 20));
         request.selector = vec![label(0), label(1)];
-        self.client.clone().create_token(request).await?;
+        self.client.clone().tokens().create_token(request).await?;
         Ok(())
     }
 
     async fn replace(&self, number: usize, turn: usize) -> Result<()> {
         if turn.is_multiple_of(2) {
-            self.client.clone().lock_node(self.node(number, "x".repeat(COMMAND_BYTES))?).await?;
+            self.client.clone().nodes().lock_node(self.node(number, "x".repeat(COMMAND_BYTES))?).await?;
             return Ok(());
         }
         self.restore(number).await
     }
 
     async fn change(&self, watcher: usize, round: usize) -> Result<()> {
-        self.client.clone().lock_node(self.node(watcher, change_text(round))?).await?;
+        self.client.clone().nodes().lock_node(self.node(watcher, change_text(round))?).await?;
         Ok(())
     }
 
     async fn restore(&self, watcher: usize) -> Result<()> {
-        self.client.clone().unlock_node(self.node(watcher, String::new())?).await?;
+        self.client.clone().nodes().unlock_node(self.node(watcher, String::new())?).await?;
         Ok(())
     }
 }

@@ -160,7 +160,7 @@ fn new_endpoint_takes_effect_after_its_rollout_and_the_former_one_stays_until_it
     assert_eq!(field("formerEndpoints")?, serde_json::json!([old]));
     apply_ok(&fleet, &file, &["--yes"])?;
     fleet.run_ok(&WAIT)?;
-    assert_eq!((field("endpoint")?, field("formerEndpoints")?), (NEXT.into(), Value::Null));
+    assert_eq!((field("endpoint")?, field("formerEndpoints")?), (NEXT.into(), Value::Array(Vec::new())));
     assert_eq!(nodes_with_job(&fleet, "update-control-plane")?, ["cp1", "cp1"]);
     Ok(())
 }

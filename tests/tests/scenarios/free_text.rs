@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Context as _, Result, bail};
-use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::AdminClient;
 use muster_proto::admin::v1::{ApplyClusterRequest, ClusterSpec, CreateClusterRequest, ImportClusterRequest, PkiFile};
 use muster_tests::Server;
 use muster_tests::raw::{Applicant, EnrolmentOutcome, Listener, connect, user};
@@ -28,13 +28,13 @@ spec:
 #[tokio::test(flavor = "multi_thread")]
 async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
     let server = Server::bootstrap()?;
-    let mut client = AdminServiceClient::new(connect(&server, Listener::Users, Some(user(&server)?)).await?);
+    let client = AdminClient::new(connect(&server, Listener::Users, Some(user(&server)?)).await?);
     let spec = json!({
         "name": "prod",
         "kubernetes": { "version": "v1.34.3", "endpoint": "k8s.prod:6443" },
         "kubeadm": { "cluster": { "apiServer": { "extraArgs": { "basic-auth-secret": "hunter2" } } } },
     });
-    let spec = || Some(ClusterSpec { json: spec.to_string() });
+    let spec = || serde_json::from_value::<ClusterSpec>(spec.clone()).ok();
     let pki = vec![PkiFile {
         name: "ca.crt".into(),
         content: fs::read(root().join("tests/vectors/cluster-rsa/pki/ca.crt"))?,
@@ -43,9 +43,9 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
     let create = CreateClusterRequest { request_id: "b".into(), spec: spec(), manifests: None };
     let import = ImportClusterRequest { request_id: "c".into(), spec: spec(), pki, ..Default::default() };
     for refused in [
-        client.apply_cluster(apply).await.err(),
-        client.create_cluster(create).await.err(),
-        client.import_cluster(import).await.err(),
+        client.clusters().apply_cluster(apply).await.err(),
+        client.clusters().create_cluster(create).await.err(),
+        client.clusters().import_cluster(import).await.err(),
     ] {
         let message = refused.context("it was accepted")?.message().to_owned();
         assert!(

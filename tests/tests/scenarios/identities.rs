@@ -199,7 +199,7 @@ async fn each_rpc_is_available_only_to_its_intended_callers_on_its_intended_port
                 let home = match path.split('/').nth(1) {
                     Some("muster.enrolment.v1.EnrolmentService") => Some(Listener::Enrolment),
                     Some("muster.join.v1.JoinService") => Some(Listener::Nodes),
-                    Some("muster.admin.v1.AdminService") => Some(Listener::Users),
+                    Some(service) if service.starts_with("muster.admin.v1.") => Some(Listener::Users),
                     // Only servers may call the peer service, and none of these callers is a
                     // server.
                     Some("muster.internal.raft.v1.PeerService") => None,

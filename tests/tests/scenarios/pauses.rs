@@ -124,8 +124,7 @@ fn forward_clock_jump_does_not_trigger_renewal_of_control_plane_certificates() -
     wait_for_output(&server, &["status"], &["Muster has paused prod (ClockMovedBackwards)"])?;
     let resumed = server.json(&["cluster", "resume"])?;
     let planes = resumed["controlPlaneCertificates"].as_array().context("no certificates")?;
-    // NotDue is the default value, which JSON omits.
-    ensure!(planes.len() == 3 && planes.iter().all(|plane| plane["renewal"].is_null()), "{planes:?}");
+    ensure!(planes.len() == 3 && planes.iter().all(|plane| plane["renewal"] == "NotDue"), "{planes:?}");
     ensure!(count_jobs(&server, "renew-certificates")? == 0);
     Ok(())
 }
@@ -207,7 +206,10 @@ fn sole_voter_does_not_repeat_node_reboots_after_its_data_is_rolled_back() -> Re
     )?;
 
     let resumed = server.json(&["cluster", "resume"])?;
-    ensure!(resumed["maintenance"]["waits"].is_null() && resumed["maintenance"]["safetyPauses"].is_null(), "{resumed}");
+    ensure!(
+        resumed["maintenance"]["waits"][0].is_null() && resumed["maintenance"]["safetyPauses"][0].is_null(),
+        "{resumed}"
+    );
     ensure!(count_jobs(&server, "reboot")? == 0);
     ensure!(machines.iter().map(Machine::simulated_steps).eq(before), "a machine has repeated a job");
     Ok(())

@@ -8,7 +8,8 @@ use crate::maintenance::{form_cluster, wait_for_output};
 fn names(fleet: &Fleet, command: &[&str]) -> Result<Vec<String>> {
     let list = fleet.json(command)?;
     let names = list["items"].as_array().context("no list")?.iter().filter_map(|item| item["name"].as_str());
-    let mut names: Vec<String> = names.map(str::to_owned).collect();
+    // A pending machine has no name.
+    let mut names: Vec<String> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
     names.sort();
     Ok(names)
 }

@@ -203,8 +203,8 @@ fn ca_rotation_keeps_machines_connected_and_invalidates_old_certificates() -> Re
         fleet.run_ok(&["ca", "rotate"])?;
         eventually("all clients follow the rotation", LONG_TIMEOUT, || {
             let now = fleet.json(&["ca", "status"]).map_err(|error| format!("{error:#}"))?;
-            let is_behind = |what: &str| now.get(what).is_some_and(|value| !value.is_null());
-            let is_done = now["previousPin"].is_string() && !is_behind("serversBehind") && !is_behind("nodesBehind");
+            let is_done =
+                now["previousPin"] != "" && now["serversBehind"] == serde_json::json!([]) && now["nodesBehind"] == "0";
             if is_done { Ok(()) } else { Err(now.to_string()) }
         })
     })?;

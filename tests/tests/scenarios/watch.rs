@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::AdminClient;
 use muster_proto::admin::v1::{Kind, WatchRequest, watch_response::Change};
 use muster_tests::raw::{self, Listener};
 use muster_tests::repository::root;
@@ -15,7 +15,7 @@ use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Server, She
 async fn clusters(server: &Server, revision: &str) -> Result<(Vec<Change>, String)> {
     let channel = raw::connect(server, Listener::Users, Some(raw::user(server)?)).await?;
     let request = WatchRequest { kinds: vec![Kind::Cluster.into()], revision: revision.into(), ..Default::default() };
-    let (mut stream, mut changes) = (AdminServiceClient::new(channel).watch(request).await?.into_inner(), Vec::new());
+    let (mut stream, mut changes) = (AdminClient::new(channel).fleet().watch(request).await?.into_inner(), Vec::new());
     loop {
         match stream.message().await?.and_then(|message| message.change).context("the watch has ended")? {
             Change::Synced(synced) => return Ok((changes, synced.revision)),
@@ -71,7 +71,6 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     fs::create_dir(here.path().join(".config"))?;
     let settings = here.path().join(".config/muster").display().to_string();
     server.done(&["user", "add", "you", "--role", "admin", "--to", &settings])?;
-    std::os::unix::fs::symlink(root().join("proto"), here.path().join("proto"))?;
 
     let (mut script, mut expected) = (String::new(), Vec::new());
     for step in steps(&fs::read_to_string(root().join("docs/reference/api.md"))?)? {

@@ -362,7 +362,6 @@ fn instruction(world: &World, id: &str, revision: u64) -> join::Instruction {
         message: "scripted".to_owned(),
         hold: world.hold,
         wants_tunnel: world.wants_tunnel,
-        virtual_ips_json: String::new(),
         removed_servers: world.removed_servers.clone(),
         complete: !steps.is_empty() && steps.iter().all(|step| step.done),
         steps,

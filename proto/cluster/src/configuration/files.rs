@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ClusterSpec, check::Faults, is_default};
@@ -10,6 +11,8 @@ use crate::{ClusterSpec, check::Faults, is_default};
 pub const FILES_MAX: usize = 32;
 /// The maximum total size of a cluster's managed files, in bytes. One job's payload holds them all.
 pub const FILES_BYTES_MAX: usize = 256 * 1024;
+/// The `source` of a file whose stored content is kept.
+pub const STORED_SOURCE: &str = "sealed://";
 const PATH_MAX: usize = 200;
 const ROOT: &str = "/etc/kubernetes/";
 /// The path prefixes below [`ROOT`] that belong to kubeadm or Muster.
@@ -18,13 +21,13 @@ const RESERVED: [&str; 8] =
 const DEFAULT_MODE: u32 = 0o600;
 
 /// A file that Muster delivers to nodes, such as an audit policy.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ManagedFile {
     /// The absolute path on the nodes, below `/etc/kubernetes`.
     pub path: String,
     /// The file with the content, relative to the cluster file. The CLI reads it and sends the
-    /// content separately, because specs are stored unencrypted.
+    /// content separately, because specs are stored unencrypted. `sealed://` keeps the stored content.
     pub source: String,
     /// The permission bits in octal, such as `"0644"`. Empty means `0600`.
     #[serde(default, skip_serializing_if = "is_default")]

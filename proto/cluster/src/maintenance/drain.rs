@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::gates::{AddonProblem, DaemonPod, Lease, NodeCheck};
@@ -18,7 +19,7 @@ pub const CORDONED_BY: &str = "muster/cordoned";
 pub const REBOOT_REQUIRED: &str = "RebootRequired";
 
 /// The options of a drain, which match those of `kubectl drain`. DaemonSet Pods are always ignored.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct DrainOptions {
     /// Whether to cordon the Node without evicting any Pod.

@@ -1,5 +1,6 @@
 //! Health gates: what must be healthy after a node's maintenance before the next node starts.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{label_selector::LabelSelector, seconds::Seconds};
@@ -11,7 +12,7 @@ const SELECTORS_MAX: usize = 16;
 
 /// A pool's additional health checks, which must pass after a node's maintenance before the next
 /// node starts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HealthGate {
     /// The time to wait after all other gates have passed.
@@ -34,7 +35,7 @@ impl HealthGate {
 }
 
 /// A set of Pods. It passes a health gate if it has at least one Pod, and all its Pods are Ready.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PodSelector {
     /// The namespace of the Pods.

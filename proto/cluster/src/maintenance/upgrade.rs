@@ -1,6 +1,7 @@
 //! Job arguments for Kubernetes upgrades, and the cluster state that the leader checks beforehand.
 //! See docs/clusters/upgrade-kubernetes.md.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::drift::Addon;
@@ -8,8 +9,9 @@ use crate::release::repository::PackageRepository;
 
 /// The upgrade target for one machine. It is the argument of `prepare-update`, `upgrade-etcd`,
 /// `update-control-plane` and `update-kubelet`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schemars(rename = "UpdateTarget")]
 pub struct Target {
     /// The Kubernetes version, such as `v1.34.3`.
     pub version: String,
@@ -44,7 +46,7 @@ pub struct Target {
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not
 /// be trusted.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase", default)]
 pub struct NamedFile {
     /// `kubeadm`, `kubelet`, `kubectl`, or the name of an image archive ending in `.tar`.

@@ -1,5 +1,6 @@
 //! The package repository from which machines install a Kubernetes upgrade.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{digest_fault, location_fault};
@@ -7,7 +8,7 @@ use crate::is_default;
 
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct PackageRepository {
     /// The URL of a flat apt repository or of an RPM repository.
@@ -19,7 +20,7 @@ pub struct PackageRepository {
 }
 
 /// The location of a package repository's public key.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SigningKey {
     /// An `http://` or `https://` URL, or an absolute path on the machines.

@@ -165,6 +165,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Status => client(NAMED),
         Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
+            Subject::Fleet => false,
             Subject::Node(_) => true,
             Subject::Cluster(name) => cluster_option_agrees(Some(name), chosen),
         }),
@@ -192,6 +193,12 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
             accepts(LOCAL, &[Format::Yaml]).ignoring(&["pod_subnet", "service_subnet", "dns_domain", "csr_approval"])
         }
         ClusterCommand::Create(_) | ClusterCommand::Import(_) | ClusterCommand::Apply(_) => accepts(CLIENT, NAMED),
+        ClusterCommand::Validate { .. } => accepts(LOCAL, NAMED),
+        ClusterCommand::Schema => accepts(LOCAL, &[Format::Json]),
+        ClusterCommand::Diff(_) => accepts(CLIENT, DOCUMENT),
+        ClusterCommand::Export { name } => {
+            accepts(CLIENT, &[Format::Yaml]).cluster(cluster_option_agrees(name.as_deref(), chosen))
+        }
         ClusterCommand::Credentials(args) => named(&args.name, NAMED),
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
         ClusterCommand::List => accepts(CLIENT, TABLE),
@@ -213,7 +220,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
 fn for_server(command: &ServerCommand) -> AcceptedOptions {
     match command {
         ServerCommand::Init(_) => accepts(&["timeout"], TEXT),
-        ServerCommand::Join(_) => accepts(HOST, TEXT),
+        ServerCommand::Join(_) => accepts(HOST, &[Format::Json]),
         ServerCommand::List(_) => accepts(CLIENT, TABLE),
         ServerCommand::Token(_) | ServerCommand::Ca | ServerCommand::FinishUpgrade(_) => accepts(CLIENT, DOCUMENT),
         ServerCommand::Snapshot => accepts(CLIENT, NAMED),

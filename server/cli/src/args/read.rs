@@ -81,14 +81,14 @@ pub struct DescribeArgs {
 /// Arguments of `muster wait`.
 #[derive(Debug, Args)]
 pub struct WaitArgs {
-    /// Resource to wait for: node/ID or cluster/NAME
+    /// Resource to wait for: node/ID, cluster/NAME or fleet
     #[arg(value_parser = Subject::parse)]
     pub subject: Subject,
     /// Condition to wait for, e.g. phase=Ready (node) or ready (cluster)
     ///
     /// For a node: phase=Ready. For a cluster: ready, control-planes=3,workers=40 or
     /// version=v1.34.3. For both: condition=TYPE, which waits until that condition is healthy.
-    /// `ready` also waits until the cluster matches its cluster file.
+    /// `ready` also waits until the cluster matches its cluster file. For the fleet: voters=3.
     #[arg(long = "for", value_parser = Condition::parse, value_name = "CONDITION")]
     pub condition: Condition,
 }

@@ -76,6 +76,8 @@ pub(crate) fn server(text: &str) -> Result<u64, String> {
 /// The resource that a command refers to: `node/ID` or `cluster/NAME`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subject {
+    /// The Muster servers.
+    Fleet,
     /// A node, by name, ID, or ID prefix of at least 8 characters.
     Node(String),
     /// A cluster, by name or id.
@@ -84,7 +86,10 @@ pub enum Subject {
 
 impl Subject {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let (kind, id) = text.split_once('/').ok_or("expected node/ID or cluster/NAME")?;
+        if text == "fleet" {
+            return Ok(Self::Fleet);
+        }
+        let (kind, id) = text.split_once('/').ok_or("expected node/ID or cluster/NAME, or fleet")?;
         Self::from_kind_and_id(kind, id)
     }
 
@@ -104,6 +109,8 @@ impl Subject {
 /// The condition that `muster wait` waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Condition {
+    /// Waits until at least this many servers vote and respond to the leader.
+    Voters(usize),
     /// Waits until the node is in this phase.
     Phase(String),
     /// Waits until the cluster has finished upgrading to this Kubernetes version.
@@ -127,7 +134,7 @@ impl Condition {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let wrong = || {
             "expected condition=TYPE, phase=Ready (node), or ready, control-planes=3,workers=40 or version=v1.34.3 \
-             (cluster)"
+             (cluster), or voters=3 (fleet)"
                 .to_owned()
         };
         if text == "ready" {
@@ -145,6 +152,9 @@ impl Condition {
         }
         if let (Some(kind), 1) = (terms.get("condition"), terms.len()) {
             return Ok(Condition::Healthy((*kind).to_owned()));
+        }
+        if let (Some(count), 1) = (terms.get("voters"), terms.len()) {
+            return count.parse().map(Condition::Voters).map_err(|_| wrong());
         }
         match terms.remove("phase") {
             Some(phase) if terms.is_empty() => return Ok(Condition::Phase(phase.to_owned())),

@@ -21,7 +21,7 @@ use crate::exit::{Exit, Failure};
 pub(super) async fn now(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let (request, mut result) = (RunScheduledBackupRequest { request_id: request_id() }, None);
     let spinner = console.spinner("taking the backup");
-    let results = session.call(async |mut client| client.run_scheduled_backup(request.clone()).await).await?;
+    let results = session.call(async |client| client.fleet().run_scheduled_backup(request.clone()).await).await?;
     let mut each = |backups: ScheduledBackups| {
         result = Some(backups);
         Ok(ControlFlow::Break(()))

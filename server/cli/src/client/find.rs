@@ -39,7 +39,7 @@ impl Session {
             cluster: cluster.unwrap_or_default().to_owned(),
             ..ListNodesRequest::default()
         };
-        let nodes = self.call(async |mut client| client.list_nodes(request.clone()).await).await?;
+        let nodes = self.call(async |client| client.nodes().list_nodes(request.clone()).await).await?;
         one_node(text, nodes.items)
     }
 
@@ -49,8 +49,8 @@ impl Session {
     /// Fails unless exactly one cluster matches.
     pub(crate) async fn cluster(&self, text: &str) -> Result<Cluster, Failure> {
         let text = text.strip_prefix("cluster/").unwrap_or(text);
-        let request = ListClustersRequest { cluster: text.to_owned() };
-        let clusters = self.call(async |mut client| client.list_clusters(request.clone()).await).await?;
+        let request = ListClustersRequest { cluster: text.to_owned(), ..Default::default() };
+        let clusters = self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?;
         select_unique("cluster", text, clusters.items, |cluster| (&cluster.id, name_of(cluster)))
     }
 
@@ -63,7 +63,8 @@ impl Session {
             return self.cluster(named).await;
         }
         let request = ListClustersRequest::default();
-        let mut clusters = self.call(async |mut client| client.list_clusters(request.clone()).await).await?.items;
+        let mut clusters =
+            self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items;
         match clusters.len() {
             0 => Err(Failure::new(Exit::Conflict, "there is no cluster yet")
                 .with_next("muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION")),
@@ -82,11 +83,11 @@ impl Session {
     /// Fails if no server has this ID.
     pub(crate) async fn server_by_id(&self, id: u64) -> Result<Server, Failure> {
         let request = ListServersRequest { server: id, ..ListServersRequest::default() };
-        let found = self.call(async |mut client| client.list_servers(request).await).await?.items;
+        let found = self.call(async |client| client.servers().list_servers(request).await).await?.items;
         found
             .into_iter()
             .find(|server| server.id == id)
-            .ok_or_else(|| Failure::new(Exit::Conflict, format!("no server {id}")).with_next("muster server list"))
+            .ok_or_else(|| Failure::not_found(format!("no server {id}")).with_next("muster server list"))
     }
 
     /// Finds a server by a user-supplied ID. Ignores a leading `server/`.
@@ -106,7 +107,7 @@ impl Session {
     /// # Errors
     /// Fails if the request fails or no server is reachable.
     pub(crate) async fn events(&self, request: &ListEventsRequest) -> Result<Vec<Event>, Failure> {
-        let events = self.call(async |mut client| client.list_events(request.clone()).await).await?;
+        let events = self.call(async |client| client.fleet().list_events(request.clone()).await).await?;
         Ok(events.items.into_iter().map(clear_unknown_reason).collect())
     }
 
@@ -117,7 +118,7 @@ impl Session {
     pub(crate) async fn token(&self, text: &str) -> Result<Token, Failure> {
         let text = text.strip_prefix("token/").unwrap_or(text);
         let request = ListTokensRequest::default();
-        let tokens = self.call(async |mut client| client.list_tokens(request.clone()).await).await?.items;
+        let tokens = self.call(async |client| client.tokens().list_tokens(request.clone()).await).await?.items;
         let matching = tokens.into_iter().filter(|token| token.id.starts_with(text)).collect();
         select_unique("token", text, matching, |token| (&token.id, String::new()))
     }
@@ -161,8 +162,7 @@ fn select_unique<T>(
             let is_short =
                 kind != "token" && (1..8).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_hexdigit());
             let hint = if is_short { "; an id prefix needs at least 8 characters" } else { "" };
-            Err(Failure::new(Exit::Conflict, format!("no {kind} {text:?}{hint}"))
-                .with_next(format!("muster get {kind}s")))
+            Err(Failure::not_found(format!("no {kind} {text:?}{hint}")).with_next(format!("muster get {kind}s")))
         }
         1 => Ok(found.remove(0)),
         _ => {

@@ -73,9 +73,13 @@ pub(crate) async fn renew_if_due(context: &Context, session: &Session, console: 
 /// Fails if the key cannot be read, no server signs the CSR, the issued certificate is for another
 /// identity or key, or the file cannot be replaced.
 pub(crate) async fn renew(context: &Context, session: &Session) -> Result<u64, Failure> {
+    if context.is_self_contained() {
+        let why = format!("{} also holds the key, so it is never changed", context.certificate.display());
+        return Err(Failure::new(Exit::Invalid, why).with_next("have an administrator add a new user: muster user add"));
+    }
     let before = user(context)?;
     let request = RenewUserRequest { request_id: request_id(), csr_der: csr_for_key_file(&context.key)? };
-    let issued = session.call(async |mut client| client.renew_user(request.clone()).await).await?;
+    let issued = session.call(async |client| client.users().renew_user(request.clone()).await).await?;
     let chain: Vec<CertificateDer<'_>> = issued.chain_der.into_iter().map(CertificateDer::from).collect();
     let after = Peer::from_certificates(&chain).map_err(|error| failed(&context.certificate, &error))?;
     if after.spiffe != before.spiffe || after.spki_fingerprint != before.spki_fingerprint {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use http::Uri;
-use muster_proto::admin::v1::admin_service_client::AdminServiceClient;
+use muster_proto::AdminClient;
 use muster_trust::Pin;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
@@ -28,16 +28,13 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Minimum response timeout of a call during which the server inspects a cluster and queries its
 /// agents. The inspection takes up to about 90 s.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(120);
-/// Maximum response size in bytes. A list of 10,000 nodes with their facts and join steps is about
-/// 30 MiB.
-const MESSAGE_MAX: usize = 64 << 20;
 
 /// Minimum time to wait for one server's response before trying the next server. It allows for a
 /// leader election and a slow network.
 const SHARE_MIN: Duration = Duration::from_secs(5);
 
 /// A client of the admin API.
-pub type Client = AdminServiceClient<Channel>;
+pub type Client = AdminClient;
 
 /// An in-flight call, which resolves to the response metadata.
 type CallFuture<'a> = std::pin::Pin<Box<dyn Future<Output = Result<MetadataMap, Status>> + 'a>>;
@@ -305,7 +302,7 @@ impl Session {
             _ => AttemptError::NotTrusted(failure),
         })?;
         let within = self.cap_to_deadline(within);
-        let client = AdminServiceClient::new(channel).max_decoding_message_size(MESSAGE_MAX);
+        let client = AdminClient::new(channel);
         let answer = tokio::time::timeout(within, call(client)).await;
         match answer {
             Ok(Ok(metadata)) => {

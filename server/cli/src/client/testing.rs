@@ -4,7 +4,7 @@
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use muster_proto::admin::v1::admin_service_server::{AdminService, AdminServiceServer};
+use muster_proto::admin::services::*;
 use muster_proto::admin::v1::*;
 use tokio_stream::wrappers::TcpListenerStream;
 use tokio_stream::{Stream, StreamExt as _};
@@ -28,25 +28,11 @@ type Items<T> = Pin<Box<dyn Stream<Item = Result<T, Refusal>> + Send>>;
 pub(crate) struct Fake(Arc<Mutex<World>>);
 
 #[tonic::async_trait]
-impl AdminService for Fake {
-    type WatchStream = Items<WatchResponse>;
-    type WatchEventsStream = Items<Event>;
-    type FollowLogsStream = Items<LogLine>;
+impl ClusterService for Fake {
     type PlanUpgradeStream = Items<RolloutPlan>;
     type RestoreClusterStream = Items<RestorePlan>;
-    type RunScheduledBackupStream = Items<muster_proto::admin::v1::ScheduledBackups>;
-    type TakeBackupStream = Items<BackupPart>;
-    type ExportAuditStream = Items<AuditLine>;
     type TakeEtcdSnapshotStream = Items<EtcdSnapshot>;
     type ExportEtcdSnapshotStream = Items<EtcdSnapshotPart>;
-
-    async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Status> {
-        let status = self.begin_call()?.status.clone();
-        if request.get_ref().confirmed && status.stale {
-            return Err(Refusal::unavailable("timed out waiting for a quorum to confirm the leader"));
-        }
-        Ok(Response::new(status))
-    }
 
     async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
         let mut world = self.begin_call()?;
@@ -72,7 +58,7 @@ impl AdminService for Fake {
         let mut world = self.begin_call()?;
         let request = request.into_inner();
         world.kubeconfigs.push(request.kubeconfig);
-        let spec = ClusterSpec { json: serde_json::json!({ "name": request.cluster }).to_string() };
+        let spec = ClusterSpec { name: request.cluster, ..ClusterSpec::default() };
         Ok(Response::new(Cluster { id: "c1".into(), spec: Some(spec), ..Cluster::default() }))
     }
 
@@ -100,7 +86,10 @@ impl AdminService for Fake {
         let wanted = request.into_inner().cluster;
         let name = |cluster: &Cluster| cluster.spec.as_ref().unwrap().read().name;
         let fits = |cluster: &&Cluster| wanted.is_empty() || cluster.id.starts_with(&wanted) || name(cluster) == wanted;
-        Ok(Response::new(ClusterList { items: world.clusters.iter().filter(fits).cloned().collect() }))
+        Ok(Response::new(ClusterList {
+            items: world.clusters.iter().filter(fits).cloned().collect(),
+            ..Default::default()
+        }))
     }
 
     async fn delete_cluster(&self, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
@@ -112,15 +101,67 @@ impl AdminService for Fake {
         found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
     }
 
+    async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn restore_cluster(&self, _: Request<RestoreClusterRequest>) -> RpcResult<Items<RestorePlan>> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn plan_upgrade(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Items<RolloutPlan>> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn upgrade_cluster(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn pause_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn resume_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn cancel_rollout(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
+        let RemoveEtcdMemberRequest { request_id, cluster, member, reason } = request.into_inner();
+        assert!(!request_id.is_empty());
+        let mut world = self.begin_call()?;
+        world.changes.push(format!("remove-etcd {cluster} {member} {reason}").trim_end().to_owned());
+        let found = world.clusters.iter().find(|known| known.id == cluster).cloned();
+        found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
+    }
+
+    async fn issue_cluster_certificate(
+        &self,
+        _: Request<IssueClusterCertificateRequest>,
+    ) -> RpcResult<ClusterCertificate> {
+        self.begin_call().map(|_| Response::new(ClusterCertificate::default()))
+    }
+
+    async fn take_etcd_snapshot(&self, _: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshot>> {
+        Err(Refusal::unimplemented("covered by scenario tests"))
+    }
+
+    async fn export_etcd_snapshot(&self, _: Request<ExportEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshotPart>> {
+        Ok(Response::new(Box::pin(tokio_stream::once(Ok(EtcdSnapshotPart { data: vec![1], whole: None })))))
+    }
+}
+
+#[tonic::async_trait]
+impl NodeService for Fake {
+    type FollowLogsStream = Items<LogLine>;
+
     async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
         let mut world = self.begin_call()?;
         world.node_requests.push(request.get_ref().clone());
-        Ok(Response::new(NodeList { items: world.nodes(request.get_ref()) }))
-    }
-
-    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Items<WatchResponse>> {
-        self.begin_call()?.watch_requests.push(request.get_ref().clone());
-        Ok(Response::new(watch::start(self.clone(), request.into_inner())))
+        Ok(Response::new(NodeList { items: world.nodes(request.get_ref()), ..Default::default() }))
     }
 
     async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
@@ -175,6 +216,28 @@ impl AdminService for Fake {
         self.node("unlock", request.into_inner())
     }
 
+    async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
+        let request = request.into_inner();
+        self.begin_call()?.changes.push(format!("{} {}", request.action().as_str_name(), request.nodes.join(" ")));
+        Ok(Response::new(MaintainNodesResponse {}))
+    }
+
+    async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
+        let lines = self.begin_call()?.logs.clone();
+        Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))
+    }
+
+    async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
+        self.node("adopt", request.into_inner())
+    }
+}
+
+#[tonic::async_trait]
+impl TokenService for Fake {
+    async fn generate_token(&self, _: Request<CreateTokenRequest>) -> RpcResult<GeneratedToken> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
     async fn create_token(&self, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
         let mut world = self.begin_call()?;
         let request = request.into_inner();
@@ -186,7 +249,7 @@ impl AdminService for Fake {
     }
 
     async fn list_tokens(&self, _: Request<ListTokensRequest>) -> RpcResult<TokenList> {
-        Ok(Response::new(TokenList { items: self.begin_call()?.tokens.clone() }))
+        Ok(Response::new(TokenList { items: self.begin_call()?.tokens.clone(), ..Default::default() }))
     }
 
     async fn revoke_token(&self, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
@@ -225,46 +288,23 @@ impl AdminService for Fake {
         }))
     }
 
+    async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
+        let mut world = self.begin_call()?;
+        let request = request.into_inner();
+        let token = Token { id: request.id.clone(), kind: "server".into(), ..Token::default() };
+        world.new_server_tokens.push(request);
+        Ok(Response::new(token))
+    }
+}
+
+#[tonic::async_trait]
+impl JobService for Fake {
     async fn list_locks(&self, _: Request<ListLocksRequest>) -> RpcResult<LockList> {
         Ok(Response::new(LockList { items: self.begin_call()?.locks.clone() }))
     }
 
     async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {
         self.begin_call()?.release_lock(&request.into_inner())
-    }
-
-    async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn restore_cluster(&self, _: Request<RestoreClusterRequest>) -> RpcResult<Items<RestorePlan>> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn plan_upgrade(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Items<RolloutPlan>> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn upgrade_cluster(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn pause_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn resume_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn cancel_rollout(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-        Err(Refusal::unimplemented("tested against a real server"))
-    }
-
-    async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
-        let request = request.into_inner();
-        self.begin_call()?.changes.push(format!("{} {}", request.action().as_str_name(), request.nodes.join(" ")));
-        Ok(Response::new(MaintainNodesResponse {}))
     }
 
     async fn submit_job(&self, _: Request<SubmitJobRequest>) -> RpcResult<Job> {
@@ -278,19 +318,10 @@ impl AdminService for Fake {
     async fn cancel_job(&self, _: Request<CancelJobRequest>) -> RpcResult<Job> {
         Err(Refusal::unimplemented("tested against a real server"))
     }
+}
 
-    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
-        let mut world = self.begin_call()?;
-        world.event_requests.push(request.into_inner());
-        Ok(Response::new(EventList { items: world.events.clone() }))
-    }
-
-    async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Items<Event>> {
-        let mut world = self.begin_call()?;
-        world.event_requests.push(request.into_inner());
-        open_ended_stream(world.events.clone())
-    }
-
+#[tonic::async_trait]
+impl ServerService for Fake {
     async fn list_servers(&self, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
         let mut world = self.begin_call()?;
         let request = request.into_inner();
@@ -298,14 +329,6 @@ impl AdminService for Fake {
         let mut list = ServerList { stale: request.stale, ..world.servers.clone() };
         list.items.retain(|server| request.server == 0 || server.id == request.server);
         if list.items.is_empty() { Err(Refusal::not_found("there is no such server")) } else { Ok(Response::new(list)) }
-    }
-
-    async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
-        let mut world = self.begin_call()?;
-        let request = request.into_inner();
-        let token = Token { id: request.id.clone(), kind: "server".into(), ..Token::default() };
-        world.new_server_tokens.push(request);
-        Ok(Response::new(token))
     }
 
     async fn approve_server(&self, request: Request<ApproveServerRequest>) -> RpcResult<Server> {
@@ -324,15 +347,6 @@ impl AdminService for Fake {
         self.server(request.server, change)
     }
 
-    async fn remove_etcd_member(&self, request: Request<RemoveEtcdMemberRequest>) -> RpcResult<Cluster> {
-        let RemoveEtcdMemberRequest { request_id, cluster, member, reason } = request.into_inner();
-        assert!(!request_id.is_empty());
-        let mut world = self.begin_call()?;
-        world.changes.push(format!("remove-etcd {cluster} {member} {reason}").trim_end().to_owned());
-        let found = world.clusters.iter().find(|known| known.id == cluster).cloned();
-        found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
-    }
-
     async fn transfer_leader(&self, request: Request<TransferLeaderRequest>) -> RpcResult<TransferLeaderResponse> {
         let mut world = self.begin_call()?;
         let TransferLeaderRequest { server, from, .. } = request.into_inner();
@@ -348,15 +362,75 @@ impl AdminService for Fake {
         self.begin_call()?.changes.push("snapshot".into());
         Ok(Response::new(TakeRaftSnapshotResponse { server_id: 1, snapshot_index: 77 }))
     }
+}
+
+#[tonic::async_trait]
+impl UserService for Fake {
+    async fn renew_user(&self, _: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
+        self.begin_call()?.changes.push("renew-user".to_owned());
+        Ok(Response::new(UserCertificate::default()))
+    }
+
+    async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
+        self.begin_call()
+            .map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
+    }
+
+    async fn list_users(&self, _: Request<ListUsersRequest>) -> RpcResult<UserList> {
+        drop(self.begin_call()?);
+        let ann = User { name: "ann".into(), role: UserRole::Approver.into(), ..User::default() };
+        Ok(Response::new(UserList { items: vec![ann], ..Default::default() }))
+    }
+
+    async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
+        let AddUserRequest { name, role, .. } = request.into_inner();
+        self.begin_call()?.changes.push(format!("add-user {name} {role}"));
+        Ok(Response::new(UserCertificate::default()))
+    }
+
+    async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
+        let RevokeUserRequest { name, .. } = request.into_inner();
+        self.begin_call()?.changes.push(format!("revoke-user {name}"));
+        Ok(Response::new(User { name, ..User::default() }))
+    }
+}
+
+#[tonic::async_trait]
+impl FleetService for Fake {
+    type WatchStream = Items<WatchResponse>;
+    type WatchEventsStream = Items<Event>;
+    type RunScheduledBackupStream = Items<muster_proto::admin::v1::ScheduledBackups>;
+    type TakeBackupStream = Items<BackupPart>;
+    type ExportAuditStream = Items<AuditLine>;
+
+    async fn get_status(&self, request: Request<GetStatusRequest>) -> RpcResult<Status> {
+        let status = self.begin_call()?.status.clone();
+        if request.get_ref().confirmed && status.stale {
+            return Err(Refusal::unavailable("timed out waiting for a quorum to confirm the leader"));
+        }
+        Ok(Response::new(status))
+    }
+
+    async fn watch(&self, request: Request<WatchRequest>) -> RpcResult<Items<WatchResponse>> {
+        self.begin_call()?.watch_requests.push(request.get_ref().clone());
+        Ok(Response::new(watch::start(self.clone(), request.into_inner())))
+    }
+
+    async fn list_events(&self, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
+        let mut world = self.begin_call()?;
+        world.event_requests.push(request.into_inner());
+        Ok(Response::new(EventList { items: world.events.clone(), ..Default::default() }))
+    }
+
+    async fn watch_events(&self, request: Request<ListEventsRequest>) -> RpcResult<Items<Event>> {
+        let mut world = self.begin_call()?;
+        world.event_requests.push(request.into_inner());
+        open_ended_stream(world.events.clone())
+    }
 
     async fn export_audit(&self, _: Request<ExportAuditRequest>) -> RpcResult<Items<AuditLine>> {
         let lines = self.begin_call()?.audit.clone();
         Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(|line| Ok(AuditLine { line }))))))
-    }
-
-    async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
-        let lines = self.begin_call()?.logs.clone();
-        Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))
     }
 
     async fn get_ca_status(&self, _: Request<GetCaStatusRequest>) -> RpcResult<CaStatus> {
@@ -383,53 +457,6 @@ impl AdminService for Fake {
         assert!(!request.into_inner().request_id.is_empty());
         self.begin_call()?.changes.push("rotate-data-key".to_owned());
         self.get_seal(Request::new(GetSealRequest {})).await
-    }
-
-    async fn renew_user(&self, _: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
-        self.begin_call()?.changes.push("renew-user".to_owned());
-        Ok(Response::new(UserCertificate::default()))
-    }
-
-    async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
-        self.begin_call()
-            .map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))
-    }
-
-    async fn issue_cluster_certificate(
-        &self,
-        _: Request<IssueClusterCertificateRequest>,
-    ) -> RpcResult<ClusterCertificate> {
-        self.begin_call().map(|_| Response::new(ClusterCertificate::default()))
-    }
-
-    async fn list_users(&self, _: Request<ListUsersRequest>) -> RpcResult<UserList> {
-        drop(self.begin_call()?);
-        let ann = User { name: "ann".into(), role: UserRole::Approver.into(), ..User::default() };
-        Ok(Response::new(UserList { items: vec![ann] }))
-    }
-
-    async fn add_user(&self, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
-        let AddUserRequest { name, role, .. } = request.into_inner();
-        self.begin_call()?.changes.push(format!("add-user {name} {role}"));
-        Ok(Response::new(UserCertificate::default()))
-    }
-
-    async fn revoke_user(&self, request: Request<RevokeUserRequest>) -> RpcResult<User> {
-        let RevokeUserRequest { name, .. } = request.into_inner();
-        self.begin_call()?.changes.push(format!("revoke-user {name}"));
-        Ok(Response::new(User { name, ..User::default() }))
-    }
-
-    async fn take_etcd_snapshot(&self, _: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshot>> {
-        Err(Refusal::unimplemented("covered by scenario tests"))
-    }
-
-    async fn export_etcd_snapshot(&self, _: Request<ExportEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshotPart>> {
-        Ok(Response::new(Box::pin(tokio_stream::once(Ok(EtcdSnapshotPart { data: vec![1], whole: None })))))
-    }
-
-    async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
-        self.node("adopt", request.into_inner())
     }
 
     async fn run_scheduled_backup(

@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use muster_proto::admin::services::routes;
 use muster_proto::admin::v1::GetStatusRequest;
-use muster_proto::admin::v1::admin_service_server::AdminServiceServer;
 use muster_proto::admin::v1::{ListNodesRequest, Status};
 use muster_secrets::pki::{FleetPki, LeafParams};
 use muster_trust::Role;
@@ -50,7 +50,7 @@ async fn serve(fleet: &FleetPki, fake: Fake) -> String {
             }
         }
     });
-    let server = tonic::transport::Server::builder().add_service(AdminServiceServer::new(fake));
+    let server = tonic::transport::Server::builder().add_routes(routes(fake, usize::MAX, usize::MAX));
     tokio::spawn(server.serve_with_incoming(ReceiverStream::new(incoming)));
     url
 }
@@ -93,7 +93,7 @@ fn mk_fake() -> Fake {
 
 async fn status(session: &Session) -> Result<String, Failure> {
     session
-        .call(async |mut client| client.get_status(GetStatusRequest::default()).await)
+        .call(async |client| client.fleet().get_status(GetStatusRequest::default()).await)
         .await
         .map(|status| status.fleet)
 }
@@ -216,7 +216,7 @@ async fn multi_megabyte_response_is_received() {
     let url = serve(&fleet, fake).await;
     let session = mk_session(directory.path(), &[&url], &fleet, Role::User).unwrap();
     let request = ListNodesRequest::default();
-    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await.unwrap();
+    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await.unwrap();
     assert_eq!(nodes.items.len(), 10_000);
 }
 

@@ -107,7 +107,7 @@ impl Watch {
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => {
-                let opening = session.call(async |mut client| client.watch(self.request.clone()).await);
+                let opening = session.call(async |client| client.fleet().watch(self.request.clone()).await);
                 let stream = Box::pin(opening).await?;
                 self.server = session.server();
                 stream

@@ -1,16 +1,16 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
-use muster_cluster::{ClusterSpec, release::VersionNumbers};
-use muster_common::files::parent_dir;
-use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, ListClustersRequest, RolloutPlan};
+use muster_cluster::{ClusterSpec, configuration::files::STORED_SOURCE, release::VersionNumbers};
+use muster_proto::admin::v1::{
+    ApplyClusterRequest, ApplyClusterResponse, Cluster, ListClustersRequest, ManifestFile, RolloutPlan,
+};
 use serde::Serialize;
 
-use super::file;
+use super::gitops::Input;
 use super::node_tokens::{Enrolment, NodeTokens};
-use super::{add_machines_hint, managed_files, manifests, print_new_cluster};
-use crate::args::{ApplyArgs, Format};
+use super::{add_machines_hint, manifests, print_new_cluster};
+use crate::args::{ApplyArgs, DiffArgs, Format};
 use crate::client::{Session, request_id};
-use crate::command::pin::read_file;
 use crate::console::{Console, Document, plain};
 use crate::exit::{Exit, Failure, REASON_KEY};
 use crate::maintenance::rollout;
@@ -26,7 +26,6 @@ const LONG_ROLLOUT_S: u32 = 10 * 60;
 struct Applied<'a> {
     #[serde(flatten)]
     response: &'a ApplyClusterResponse,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
     enrolments: &'a [Enrolment],
 }
 
@@ -41,7 +40,7 @@ struct Printed {
 
 pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let (spec, mut request) = read_request(args, console)?;
-    let running = running_cluster(&spec.name, session).await?;
+    let running = find_cluster(&spec.name, session).await?.filter(|cluster| cluster.initialised);
     let to = &spec.kubernetes.version;
     if let Some(from) = running.as_ref().and_then(|cluster| version_before(cluster, to)) {
         request.releases = rollout::read_releases(&args.rollout, &from, to, console)?;
@@ -51,7 +50,11 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         let is_confirmed = Box::pin(review_plan(&request, &mut printed, session, console)).await?;
         request.force |= is_confirmed;
     }
-    let tokens = if args.dry_run { NodeTokens::default() } else { NodeTokens::make(&spec, session).await? };
+    let tokens = if args.dry_run {
+        NodeTokens::default()
+    } else {
+        NodeTokens::make(&spec, args.tokens_to.as_deref(), session).await?
+    };
     request.tokens = tokens.messages();
     let response = loop {
         match send(&request, session, console).await? {
@@ -76,19 +79,34 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     Ok(())
 }
 
+/// Runs `muster cluster diff`.
+pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
+    let Input { spec, manifests, mut files, .. } = Input::read(&args.file, true, console)?;
+    // The server needs content for a file that it has not stored yet.
+    let stored = find_cluster(&spec.name, session).await?.map(|cluster| show::spec(&cluster).files).unwrap_or_default();
+    for new in spec.files.iter().filter(|file| stored.iter().all(|it| it.path != file.path)) {
+        if files.iter().all(|it| it.name != new.path) && new.source != STORED_SOURCE {
+            files.push(ManifestFile { name: new.path.clone(), content: String::new() });
+        }
+    }
+    let spec = Some((&spec).into());
+    let request =
+        ApplyClusterRequest { request_id: request_id(), spec, dry_run: true, manifests, files, ..Default::default() };
+    let response = send(&request, session, console).await?.map_err(|loss| Failure::new(Exit::Conflict, loss))?;
+    let differs = response.outcome != "unchanged";
+    if console.is_human_readable() && differs {
+        show_outcome(&response, true, &Printed::default(), console)?;
+    } else if console.is_human_readable() {
+        response.notes.iter().for_each(|note| console.info(&plain(note)));
+    }
+    print_document(&response, &[], console)?;
+    Ok(if differs { Exit::Failed } else { Exit::Done })
+}
+
 /// Reads the cluster file and the files that it refers to. Returns the cluster spec and the apply
 /// request. The caller still has to add enrolment tokens and Kubernetes releases to the request.
 fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec, ApplyClusterRequest), Failure> {
-    let content = read_file(&args.file, file::BYTES_MAX, console)?;
-    let file = if args.file.as_os_str() == "-" { "standard input".to_owned() } else { args.file.display().to_string() };
-    let (spec, directory) = (file::read(&muster_common::text::read(&content), &file)?, parent_dir(&args.file));
-    let manifests = spec.manifests.as_ref().map(|paths| manifests::read(directory, paths, console)).transpose()?;
-    for (one, other) in spec.duplicate_entries() {
-        console.warn(&format!(
-            "warning: the `match` selectors of {} and {} select the same machine",
-            one.name, other.name
-        ));
-    }
+    let Input { spec, manifests, files, .. } = Input::read(&args.file, false, console)?;
     let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),
@@ -98,18 +116,18 @@ fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec,
         force: args.yes,
         already_applied: args.already_applied,
         manifests,
-        files: managed_files::read(directory, &spec.files, console)?,
+        files,
         options: Some(args.rollout.options()),
+        resource_version: args.resource_version.clone().unwrap_or_default(),
         ..ApplyClusterRequest::default()
     };
     Ok((spec, request))
 }
 
-/// Returns the cluster with this name if it exists and is initialised.
-async fn running_cluster(name: &str, session: &Session) -> Result<Option<Cluster>, Failure> {
-    let request = ListClustersRequest { cluster: name.to_owned() };
-    let found = session.call(async |mut client| client.list_clusters(request.clone()).await).await?.items;
-    Ok(found.into_iter().find(|cluster| cluster.initialised && show::cluster_name(cluster) == name))
+async fn find_cluster(name: &str, session: &Session) -> Result<Option<Cluster>, Failure> {
+    let request = ListClustersRequest { cluster: name.to_owned(), ..Default::default() };
+    let found = session.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items;
+    Ok(found.into_iter().find(|cluster| show::cluster_name(cluster) == name))
 }
 
 /// Returns the cluster's recorded or running version if it is older than `to`.
@@ -155,7 +173,7 @@ async fn send(
     console: &mut Console,
 ) -> Result<Result<ApplyClusterResponse, String>, Failure> {
     let bar = console.spinner(if request.dry_run { "inspecting the cluster" } else { "applying" });
-    let applied = session.call_slow(async |mut client| match client.apply_cluster(request.clone()).await {
+    let applied = session.call_slow(async |client| match client.clusters().apply_cluster(request.clone()).await {
         Err(status) if !request.force && status.metadata().get(REASON_KEY).is_some_and(|word| word == "NeedsForce") => {
             Ok(tonic::Response::new(Err(plain(status.message()))))
         }

@@ -26,6 +26,26 @@ pub enum ClusterCommand {
     /// admission (one single-use token per node), it prints an enrolment command for each node that
     /// the file lists.
     Apply(ApplyArgs),
+    /// Check a cluster file and the files that it names, without a server
+    Validate {
+        /// Cluster file; - for standard input
+        #[arg(short, long, value_name = "FILE")]
+        file: PathBuf,
+    },
+    /// Show what `apply` would change; exit with 0 for nothing, 1 for changes, and more for an error
+    ///
+    /// Every role may run it. Only for an administrator does it compare the content of files and
+    /// manifests, and inspect the cluster.
+    Diff(DiffArgs),
+    /// Print a cluster's file, which `apply` accepts unchanged
+    ///
+    /// The content of files and manifests stays sealed on the servers, and `apply` keeps it.
+    Export {
+        /// Cluster name or ID; optional if there is only one cluster
+        name: Option<String>,
+    },
+    /// Print the JSON Schema of the cluster file, for editors and linters
+    Schema,
     /// Replace the kubeconfig of an imported cluster
     Credentials(CredentialsArgs),
     /// Print the RBAC objects that nodes need to join an imported cluster
@@ -145,6 +165,9 @@ pub struct DeleteClusterArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Succeed if the cluster does not exist
+    #[arg(long)]
+    pub ignore_not_found: bool,
 }
 
 /// Arguments of `muster cluster create`.
@@ -262,9 +285,23 @@ pub struct ApplyArgs {
     /// Lifetime of the enrolment tokens for nodes listed in the cluster file
     #[arg(long, default_value = "24h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
+    /// Write each node's enrolment token to DIR/NODE (mode 0600) instead of printing it
+    #[arg(long, value_name = "DIR", conflicts_with = "dry_run")]
+    pub tokens_to: Option<PathBuf>,
+    /// Fail if the cluster has changed since it had this resourceVersion
+    #[arg(long, value_name = "VERSION", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub resource_version: Option<String>,
     /// The options of the rollout that the file starts.
     #[command(flatten)]
     pub rollout: crate::args::RolloutArgs,
+}
+
+/// Arguments of `muster cluster diff`.
+#[derive(Debug, Args)]
+pub struct DiffArgs {
+    /// Cluster file; - for standard input
+    #[arg(short, long, value_name = "FILE")]
+    pub file: PathBuf,
 }
 
 /// Arguments of `muster join-command`.
@@ -286,6 +323,9 @@ pub struct JoinCommandArgs {
     /// Lifetime of the join command
     #[arg(long, default_value = "2h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
+    /// Write the command to this new file (mode 0600) instead of printing it
+    #[arg(long, value_name = "FILE")]
+    pub to: Option<std::path::PathBuf>,
 }
 
 /// Subcommands of `muster etcd`.
@@ -320,4 +360,7 @@ pub struct RemoveEtcdMemberArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Succeed if the member does not exist
+    #[arg(long)]
+    pub ignore_not_found: bool,
 }

@@ -74,7 +74,7 @@ pub(crate) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
         ClusterSpec { name: name.clone(), kubernetes, key_algorithm, pools: pools.collect(), ..ClusterSpec::default() };
     let request = CreateClusterRequest { request_id: request_id(), spec: Some((&spec).into()), manifests };
     let bar = console.spinner("generating the cluster's keys and certificates");
-    let created = session.call(async |mut client| client.create_cluster(request.clone()).await).await;
+    let created = session.call(async |client| client.clusters().create_cluster(request.clone()).await).await;
     bar.finish_and_clear();
     let created = created.map_err(|failure| with_name_conflict_hint(failure, &name))?;
     print_new_cluster(&created, "created", console)?;

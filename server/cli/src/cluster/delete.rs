@@ -10,16 +10,16 @@ use muster_proto::enrolment::v1::Phase;
 use crate::args::DeleteClusterArgs;
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, optional};
 use crate::show;
 
 pub(crate) async fn run(args: &DeleteClusterArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let cluster = session.cluster(&args.name).await?;
+    let Some(cluster) = optional(session.cluster(&args.name).await, args.ignore_not_found)? else { return Ok(()) };
     let name = plain(&show::cluster_name(&cluster));
     let of_nodes = ListNodesRequest { cluster: show::cluster_name(&cluster), ..ListNodesRequest::default() };
-    let nodes = session.call(async |mut client| client.list_nodes(of_nodes.clone()).await).await?.items;
-    let of_tokens = ListTokensRequest { cluster: of_nodes.cluster.clone() };
-    let tokens = session.call(async |mut client| client.list_tokens(of_tokens.clone()).await).await?.items;
+    let nodes = session.call(async |client| client.nodes().list_nodes(of_nodes.clone()).await).await?.items;
+    let of_tokens = ListTokensRequest { cluster: of_nodes.cluster.clone(), ..Default::default() };
+    let tokens = session.call(async |client| client.tokens().list_tokens(of_tokens.clone()).await).await?.items;
     console.info(&deletion_summary(&cluster, &nodes, &tokens));
     console.confirm(&format!("Delete cluster {name}?"), args.yes)?;
     let request = DeleteClusterRequest {
@@ -28,7 +28,7 @@ pub(crate) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
         reason: args.reason.clone().unwrap_or_default(),
         force: args.force,
     };
-    let deleted = session.call(async |mut client| client.delete_cluster(request.clone()).await).await?;
+    let deleted = session.call(async |client| client.clusters().delete_cluster(request.clone()).await).await?;
     console.print_result("Cluster", &deleted, &format!("cluster/{name}"), &format!("cluster/{name} deleted"))?;
     if deleted.renewals_restored {
         console.info("The cluster's automatic approval of kubelet certificate renewals was restored.");

@@ -8,7 +8,7 @@ mod spans;
 
 use std::collections::BTreeMap;
 
-use muster_cluster::{ClusterSpec, check::Faults};
+use muster_cluster::{ClusterSpec, Fault, check::Faults};
 use muster_kubeadm::{cluster_spec, kubeadm_file::is_kubeadm_file, spec_secrets};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -60,16 +60,21 @@ pub fn read(text: &str, file: &str) -> Result<ClusterSpec, Failure> {
     }
     spec.name = metadata.name;
     faults.0.extend(cluster_spec::faults(&spec));
-    if faults.0.is_empty() {
-        return Ok(spec);
+    reject(&faults.0, text, file).map(|()| spec)
+}
+
+/// Fails with each of `faults` and its position in `text`, if there are any.
+pub(super) fn reject(faults: &[Fault], text: &str, file: &str) -> Result<(), Failure> {
+    if faults.is_empty() {
+        return Ok(());
     }
     let key_spans = spans::parse_spans(text);
     // Do not show source lines: any of them may hold the secret, and CI pipelines keep their
     // output.
-    let has_secret = faults.0.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);
-    let source = if has_secret { fault::Source { text: "", file } } else { source };
+    let has_secret = faults.iter().any(|fault| fault.problem == spec_secrets::PROBLEM);
+    let source = fault::Source { text: if has_secret { "" } else { text }, file };
     let all: Vec<String> =
-        faults.0.iter().map(|fault| source.format_error(key_spans.find(&fault.field), &fault.problem)).collect();
+        faults.iter().map(|fault| source.format_error(key_spans.find(&fault.field), &fault.problem)).collect();
     Err(Failure::new(Exit::Invalid, all.join("\n")))
 }
 

@@ -55,7 +55,7 @@ pub(crate) async fn run(args: ImportArgs, session: &Session, console: &mut Conso
         kubeconfig: kubeconfig.map(|given| given.render().expose().to_owned()).unwrap_or_default(),
     };
     let bar = console.spinner("inspecting the cluster");
-    let imported = session.call(async |mut client| client.import_cluster(request.clone()).await).await;
+    let imported = session.call(async |client| client.clusters().import_cluster(request.clone()).await).await;
     bar.finish_and_clear();
     let imported = imported.map_err(|failure| with_name_conflict_hint(failure, &name))?;
     let stored = show::spec(&imported);
@@ -148,7 +148,7 @@ pub(super) async fn replace_credentials(
         kubeconfig: kubeconfig.render().expose().to_owned(),
     };
     let bar = console.spinner("inspecting the cluster");
-    let changed = session.call(async |mut client| client.set_cluster_credentials(request.clone()).await).await;
+    let changed = session.call(async |client| client.clusters().set_cluster_credentials(request.clone()).await).await;
     bar.finish_and_clear();
     let cluster = changed?;
     let name = plain(&show::cluster_name(&cluster));

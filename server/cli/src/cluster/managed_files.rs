@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_cluster::configuration::files::{FILES_BYTES_MAX, ManagedFile};
+use muster_cluster::configuration::files::{FILES_BYTES_MAX, ManagedFile, STORED_SOURCE};
 use muster_proto::admin::v1::ManifestFile;
 
 use crate::command::pin::read_file;
@@ -10,17 +10,25 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 
 /// Reads the content of each file from its source, which is relative to `directory`. The content
-/// may be secret, so no error quotes it.
+/// may be secret, so no error quotes it. Omits the files whose stored content is kept: those with
+/// [`STORED_SOURCE`] and, with `skips_missing`, those whose source does not exist.
 pub(super) fn read(
     directory: &Path,
     files: &[ManagedFile],
+    skips_missing: bool,
     console: &mut Console,
 ) -> Result<Vec<ManifestFile>, Failure> {
     let (mut contents, mut bytes) = (Vec::new(), 0);
     for (at, file) in files.iter().enumerate() {
         let invalid = |why: &str| Failure::new(Exit::Invalid, plain(&format!("spec.files[{at}].source: {why}")));
-        if file.source.contains("://") {
+        if file.source == STORED_SOURCE {
+            continue;
+        } else if file.source.contains("://") {
             return Err(invalid("URLs are not supported; download the file and use its local path"));
+        }
+        if skips_missing && directory.join(&file.source).try_exists().is_ok_and(|exists| !exists) {
+            console.warn(&plain(&format!("warning: {} does not exist, so its content is not checked", file.source)));
+            continue;
         }
         let content = read_file(&directory.join(&file.source), FILES_BYTES_MAX as u64, console);
         let content = content.map_err(|failure| invalid(&failure.message))?;

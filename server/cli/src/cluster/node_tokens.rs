@@ -2,8 +2,10 @@
 //! and sends their hashes as part of the apply request, so that they are created atomically.
 
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use muster_cluster::{Admission, ClusterSpec, Role};
+use muster_common::files;
 use muster_proto::admin::v1::NodeToken;
 use serde::Serialize;
 use zeroize::Zeroizing;
@@ -12,7 +14,7 @@ use crate::args::Format;
 use crate::client::Session;
 use crate::command::enrolment::EnrolmentEndpoint;
 use crate::console::{Console, plain};
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
 
 /// The enrolment command for one machine. It contains the token, so it has no `Debug`
@@ -37,18 +39,29 @@ pub(super) struct NodeTokens {
     /// generated.
     endpoint: Option<EnrolmentEndpoint>,
     tokens: Vec<(String, Role, MusterToken)>,
+    /// The directory that gets the tokens, if they must not be printed.
+    directory: Option<PathBuf>,
+}
+
+fn unwritable(path: &Path, error: &std::io::Error) -> Failure {
+    Failure::new(Exit::Failed, format!("cannot write to {}: {error}", path.display()))
 }
 
 impl NodeTokens {
     /// Generates an enrolment token for each node that `spec` lists in a pool with `bound`
     /// admission (one single-use token per node).
-    pub(super) async fn make(spec: &ClusterSpec, session: &Session) -> Result<Self, Failure> {
+    pub(super) async fn make(spec: &ClusterSpec, directory: Option<&Path>, session: &Session) -> Result<Self, Failure> {
+        // Fail before a token exists that could not be saved.
+        if let Some(path) = directory {
+            let created = if path.is_dir() { Ok(()) } else { files::make_directory(path, 0o700) };
+            created.and_then(|()| tempfile::tempfile_in(path)).map_err(|error| unwritable(path, &error))?;
+        }
         let bound = spec.named_nodes().filter(|(pool, _)| spec.admission(pool) == Admission::Bound);
         let generated = bound.map(|(pool, node)| Ok((node.name.to_string(), pool.role, MusterToken::generate()?)));
         let tokens = generated.collect::<Result<Vec<_>, Failure>>()?;
         let endpoint =
             if tokens.is_empty() { None } else { Some(EnrolmentEndpoint::fetch_from_server(session).await?) };
-        Ok(Self { endpoint, tokens })
+        Ok(Self { endpoint, tokens, directory: directory.map(Path::to_owned) })
     }
 
     /// Returns the token IDs and hashes to send to the server.
@@ -80,7 +93,15 @@ impl NodeTokens {
                 ));
                 continue;
             }
-            let enrolment = Enrolment { command: endpoint.line(&token), node, role };
+            let command = match self.directory.as_ref().map(|directory| directory.join(&node)) {
+                Some(path) => {
+                    let text = Zeroizing::new(format!("{}\n", token.expose()));
+                    files::replace(&path, 0o600, text.as_bytes()).map_err(|error| unwritable(&path, &error))?;
+                    endpoint.line_for_file(&path).into()
+                }
+                None => endpoint.line(&token),
+            };
+            let enrolment = Enrolment { command, node, role };
             if console.is_human_readable() || console.format == Format::Name {
                 console.data(&format!("# {} ({role})\n{}", plain(&enrolment.node), *enrolment.command))?;
             }

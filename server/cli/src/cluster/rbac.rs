@@ -47,7 +47,7 @@ mod tests {
 
     fn names(workers_only: &str, csr_approval: &str) -> Vec<String> {
         let json = format!(r#"{{"name":"old","kubernetes":{{"csrApproval":"{csr_approval}"}}}}"#);
-        let spec = muster_proto::admin::v1::ClusterSpec { json };
+        let spec = serde_json::from_str(&json).unwrap();
         let cluster = Cluster { spec: Some(spec), workers_only: workers_only.into(), ..Cluster::default() };
         let list: serde_json::Value = serde_json::from_str(&manifests(&cluster, None).unwrap()).unwrap();
         let items = list["items"].as_array().unwrap();

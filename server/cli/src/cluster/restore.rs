@@ -134,7 +134,7 @@ async fn salvage(
     console: &mut Console,
 ) -> Result<Vec<EtcdSnapshot>, Failure> {
     let request = ListNodesRequest { cluster: cluster.to_owned(), ..ListNodesRequest::default() };
-    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
     let survives = |node: &&Node| {
         let is_member = node.role == Role::ControlPlane.word() && !node.conditions.is_empty();
         is_member && node.connected && !args.powered_off.contains(&node.name)
@@ -172,7 +172,7 @@ fn may_be_outdated(request: &RestoreClusterRequest, failure: &Failure) -> bool {
 }
 
 async fn call(request: &RestoreClusterRequest, session: &Session) -> Result<RestorePlan, Failure> {
-    let responses = session.call(async |mut client| client.restore_cluster(request.clone()).await).await?;
+    let responses = session.call(async |client| client.clusters().restore_cluster(request.clone()).await).await?;
     let mut plan = None;
     let mut each = |received: RestorePlan| {
         plan = Some(received);

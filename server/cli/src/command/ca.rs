@@ -15,12 +15,12 @@ const CLUSTER_CA_HINT: &str = "the clusters' CA keys are unchanged: rotate them 
 pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         CaCommand::Status => {
-            let now = session.call(async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;
+            let now = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await?;
             show(&now, console)?;
         }
         CaCommand::Rotate => {
             let request = RotateCaRequest { request_id: request_id() };
-            let now = session.call(async |mut client| client.rotate_ca(request.clone()).await).await?;
+            let now = session.call(async |client| client.fleet().rotate_ca(request.clone()).await).await?;
             show(&now, console)?;
             console.next(
                 "update the pin in your boot configuration (muster snippet); have every user run any muster \
@@ -33,9 +33,9 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
                 "Invalidate all certificates issued by the old CAs? Anyone still using them loses access.",
                 args.yes,
             )?;
-            let before = session.call(async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;
+            let before = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await?;
             let request = FinishCaRotationRequest { request_id: request_id(), force: args.force };
-            let now = session.call(async |mut client| client.finish_ca_rotation(request.clone()).await).await?;
+            let now = session.call(async |client| client.fleet().finish_ca_rotation(request.clone()).await).await?;
             show(&now, console)?;
             warn_about_lost_access(&before, console);
             console

@@ -121,7 +121,7 @@ impl NameCompletion {
         if let Some(kind) = self.nodes {
             let cluster = self.globals.cluster.clone().unwrap_or_default();
             let request = ListNodesRequest { cluster, ..ListNodesRequest::default() };
-            let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+            let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
             let name = |node: muster_proto::admin::v1::Node| if node.name.is_empty() { node.id } else { node.name };
             names.extend(nodes.into_iter().map(|node| format!("{kind}{}", name(node))));
         }

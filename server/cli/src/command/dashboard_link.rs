@@ -10,7 +10,7 @@ use crate::exit::{Exit, Failure};
 
 pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let request = CreateDashboardLinkRequest {};
-    let link = session.call_any(async |mut client| client.create_dashboard_link(request).await).await?;
+    let link = session.call_any(async |client| client.users().create_dashboard_link(request).await).await?;
     console.print_result("DashboardLink", &link, &link.url, &link.url)?;
     if console.progress && console.is_human_readable() {
         console.info(&qr_code(&link.url));

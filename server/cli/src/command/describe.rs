@@ -30,6 +30,7 @@ pub(crate) async fn run(
         return Ok(Exit::Done);
     }
     match subject(args)? {
+        Subject::Fleet => return super::status::run(session, console).await,
         Subject::Node(id) => {
             let node = session.node(&id, cluster).await?;
             describe_node(&node, session, console).await?;
@@ -53,7 +54,7 @@ async fn describe_any(
     clusters.retain(|cluster| show::cluster_name(cluster) == text || cluster.id == text);
     let (node, cluster) = (text.to_owned(), cluster.unwrap_or_default().to_owned());
     let request = ListNodesRequest { node, cluster, ..ListNodesRequest::default() };
-    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
     match (clusters.as_slice(), nodes.as_slice()) {
         ([], []) => {
             Err(Failure::new(Exit::Conflict, format!("no machine or cluster {text:?}")).with_next("muster get nodes"))

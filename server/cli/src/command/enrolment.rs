@@ -2,6 +2,7 @@
 //! token, which is passed on standard input.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use muster_proto::admin::v1::{GetStatusRequest, Token};
 use muster_trust::Pin;
@@ -13,6 +14,7 @@ use crate::client::Session;
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
+use crate::new_file::SecretFile;
 
 /// The enrolment URLs, and the CA pin that machines use to authenticate the fleet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +44,7 @@ impl EnrolmentEndpoint {
     /// Fails if the server returns no enrolment URL, or a value that is unsafe to paste into a
     /// shell.
     pub(crate) async fn fetch_from_server(session: &Session) -> Result<Self, Failure> {
-        let status = session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await?;
+        let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
         let release = status.boot.unwrap_or_default();
         let digests = release.files.into_iter().map(|file| (file.name, file.sha256)).collect();
         let boot = BootFiles { urls: status.boot_urls, release: release.name, digests };
@@ -86,8 +88,17 @@ impl EnrolmentEndpoint {
     /// Returns the enrolment command for one machine. The command pipes the token from the shell
     /// built-in `echo`, which keeps the token out of the process list.
     pub(crate) fn line(&self, token: &MusterToken) -> Zeroizing<String> {
+        Zeroizing::new(format!("echo {} | {}", token.expose(), self.command()))
+    }
+
+    /// Returns the enrolment command for a machine that has its token in the file at `path`.
+    pub(crate) fn line_for_file(&self, path: &Path) -> String {
+        reading_file(&self.command(), path)
+    }
+
+    fn command(&self) -> String {
         let arguments: Vec<String> = self.arguments().iter().map(|argument| quoted(argument)).collect();
-        Zeroizing::new(format!("echo {} | muster-agent run {} --token-file -", token.expose(), arguments.join(" ")))
+        format!("muster-agent run {} --token-file -", arguments.join(" "))
     }
 
     /// Returns the command that joins a host to the fleet as a server.
@@ -119,8 +130,14 @@ impl BootFiles {
     }
 }
 
+/// Changes a command that ends in `--token-file -`, and may be fed by `echo`, to read the file at `path`.
+fn reading_file(command: &str, path: &Path) -> String {
+    let command = command.rsplit(" | ").next().unwrap_or_default().trim_end_matches('-');
+    format!("{command}'{}'", path.display().to_string().replace('\'', r"'\''"))
+}
+
 /// Prints a locally generated token and its enrolment command. `stored` is the servers' record of
-/// the token, which does not contain the secret.
+/// the token, which does not contain the secret. With `to`, the token goes to that file instead.
 ///
 /// # Errors
 /// Fails if standard output cannot be written.
@@ -129,6 +146,7 @@ pub(crate) fn print_token(
     token: &MusterToken,
     command: &str,
     stored: &Token,
+    to: Option<SecretFile<'_>>,
     console: &mut Console,
 ) -> Result<(), Failure> {
     #[derive(Serialize)]
@@ -137,6 +155,10 @@ pub(crate) fn print_token(
         command: &'a str,
         /// The token record that the servers store.
         stored: &'a Token,
+    }
+    if let Some(file) = to {
+        let command = &reading_file(command, file.write(token.expose())?);
+        return console.print_result(kind, &CreatedToken { token: "", command, stored }, command, command);
     }
     if !console.is_human_readable() {
         return console.document(&Document::new(kind, &CreatedToken { token: token.expose(), command, stored }));

@@ -46,7 +46,7 @@ pub(crate) async fn watch(
     let mut feed = WatchPrinter::default();
     let open = async || {
         let request = ListEventsRequest { after: last.get(), ..request.clone() };
-        session.call(async |mut client| client.watch_events(request.clone()).await).await
+        session.call(async |client| client.fleet().watch_events(request.clone()).await).await
     };
     session
         .follow(open, console, |event, console| {
@@ -66,7 +66,7 @@ pub(super) async fn logs(
 ) -> Result<Exit, Failure> {
     let node = session.node(&args.node, cluster).await?;
     let request = FollowLogsRequest { node: node.id.clone(), no_follow: !args.follow };
-    let lines = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
+    let lines = session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?;
     // Do not reopen a broken stream, because it would repeat lines that were already printed.
     let mut is_empty = true;
     let mut each = |line: LogLine| {

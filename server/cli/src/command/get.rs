@@ -44,7 +44,7 @@ pub(crate) async fn run(
         (Kind::Nodes, None) => {
             let request = list_nodes_request(args, cluster)?;
             let fetch = async || {
-                let listed = session.call(async |mut client| client.list_nodes(request.clone()).await).await?;
+                let listed = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?;
                 let mut nodes = listed.items;
                 // Unnamed nodes are pending approval. Sort them last, next to the approval commands
                 // below the table.
@@ -62,13 +62,13 @@ pub(crate) async fn run(
         }
         (Kind::Tokens, Some(id)) => list(query, console, async || Ok(vec![session.token(id).await?])).await?,
         (Kind::Tokens, None) => {
-            let request = ListTokensRequest { cluster: in_cluster() };
-            let fetch = async || session.call(async |mut client| client.list_tokens(request.clone()).await).await;
+            let request = ListTokensRequest { cluster: in_cluster(), ..Default::default() };
+            let fetch = async || session.call(async |client| client.tokens().list_tokens(request.clone()).await).await;
             list(query, console, async || Ok(fetch().await?.items)).await?;
         }
         (Kind::Locks, id) => {
             let request = ListLocksRequest { cluster: in_cluster() };
-            let fetch = async || session.call(async |mut client| client.list_locks(request.clone()).await).await;
+            let fetch = async || session.call(async |client| client.jobs().list_locks(request.clone()).await).await;
             list(query, console, async || filter_by_id(fetch().await?.items, id, "lock", |lock, id| lock.kind == id))
                 .await?;
         }
@@ -158,8 +158,8 @@ async fn watch<T: listing::Item>(
 
 /// Fetches the named cluster, or all clusters if `cluster` is empty.
 pub(crate) async fn clusters(session: &Session, cluster: String) -> Result<Vec<Cluster>, Failure> {
-    let request = ListClustersRequest { cluster };
-    Ok(session.call(async |mut client| client.list_clusters(request.clone()).await).await?.items)
+    let request = ListClustersRequest { cluster, ..Default::default() };
+    Ok(session.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items)
 }
 
 /// Builds the request that lists the nodes selected by the options.
@@ -172,6 +172,7 @@ fn list_nodes_request(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodes
         pool: text(&args.pool),
         role: text(&args.role),
         suggest_name_for: String::new(),
+        ..Default::default()
     })
 }
 

@@ -59,7 +59,8 @@ mod tests {
     fn help_lists_documented_exit_codes() {
         assert_eq!(
             help(&["exit-codes"]).unwrap(),
-            "CODE   MEANING\n0      success, or healthy\n1      failed\n2      usage error\n3      a check failed, or \
+            "CODE   MEANING\n0      success, or healthy\n1      failed; cluster diff: there are differences\n\
+             2      usage error\n3      a check failed, or \
              the input is invalid\n4      not found, or in conflict with the current state\n5      no leader, no \
              quorum, or no server reached\n6      the server is sealed\n7      timed out waiting\n8      not \
              allowed\n9      status: the fleet is reachable but needs attention\n"

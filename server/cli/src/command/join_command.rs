@@ -20,6 +20,7 @@ pub(crate) async fn run(
     if let Some(name) = &args.node_name {
         check_subdomain(name).map_err(|message| Failure::new(Exit::Invalid, message))?;
     }
+    let to = args.to.as_deref().map(crate::new_file::SecretFile::prepare).transpose()?;
     let cluster = session.chosen_cluster(cluster).await?;
     let request = CreateJoinCommandRequest {
         request_id: request_id(),
@@ -29,11 +30,17 @@ pub(crate) async fn run(
         node_name: args.node_name.clone().unwrap_or_default(),
         discovery: args.discovery.clone(),
     };
-    let join = session.call(async |mut client| client.create_join_command(request.clone()).await).await?;
+    let mut join = session.call(async |client| client.tokens().create_join_command(request.clone()).await).await?;
+    if let Some(file) = to {
+        let path = file.write(&plain(&std::mem::take(&mut join.line)))?;
+        console.info(&format!("The command is in {}.", path.display()));
+    }
     match console.format {
         Format::Json | Format::Yaml => console.document(&Document::new("JoinCommand", &join))?,
         Format::Table | Format::Wide | Format::Name => {
-            console.data(&plain(&join.line))?;
+            if args.to.is_none() {
+                console.data(&plain(&join.line))?;
+            }
             let works = match &join.expires {
                 Some(expires) => format!("It expires at {}", format_timestamp(Some(expires))),
                 None => format!(

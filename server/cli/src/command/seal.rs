@@ -10,12 +10,12 @@ use crate::exit::{Exit, Failure};
 pub(crate) async fn run(command: SealCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         SealCommand::Status => {
-            let seal = session.call(async |mut client| client.get_seal(GetSealRequest {}).await).await?;
+            let seal = session.call(async |client| client.fleet().get_seal(GetSealRequest {}).await).await?;
             show(&seal, console)?;
         }
         SealCommand::Rotate => {
             let request = RotateDataKeyRequest { request_id: request_id() };
-            let seal = session.call(async |mut client| client.rotate_data_key(request.clone()).await).await?;
+            let seal = session.call(async |client| client.fleet().rotate_data_key(request.clone()).await).await?;
             show(&seal, console)?;
             console.next("muster seal status shows when all secrets use the new key");
         }

@@ -43,7 +43,7 @@ pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit
 async fn fetch_status(session: &Session) -> Result<Status, Failure> {
     let fetch = async |confirmed| {
         let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
-        session.call(async |mut client| client.get_status(request.clone()).await).await
+        session.call(async |client| client.fleet().get_status(request.clone()).await).await
     };
     // Prefer a server with quorum, because a partitioned server does not represent the fleet.
     match fetch(true).await {
@@ -57,8 +57,9 @@ async fn evaluate_health(session: &Session, status: &Status, now: jiff::Timestam
     if status.stale || status.sealed {
         return Ok(Verdict::evaluate(&known));
     }
-    let nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?;
-    let clusters = session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await?;
+    let nodes = session.call(async |client| client.nodes().list_nodes(ListNodesRequest::default()).await).await?;
+    let clusters =
+        session.call(async |client| client.clusters().list_clusters(ListClustersRequest::default()).await).await?;
     Ok(Verdict::evaluate(&FleetView {
         nodes: nodes.items.iter().collect(),
         clusters: clusters.items.iter().collect(),
@@ -80,7 +81,7 @@ pub(super) fn client_version(console: &mut Console) -> Result<Exit, Failure> {
 
 /// Prints the client and server versions. The client version is printed even if no server responds.
 pub(crate) async fn versions(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    match session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await {
+    match session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await {
         Ok(status) => show_version(Some(&status.version), console),
         Err(failure) => {
             show_version(None, console)?;

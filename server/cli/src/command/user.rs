@@ -1,6 +1,6 @@
 //! `muster user`: lists, adds and revokes users, and renews the caller's certificate.
 
-use std::fs;
+use std::{fs, path::Path};
 
 use muster_common::files;
 use muster_kubeadm::user_rbac::{ADMINISTRATORS, VIEWERS};
@@ -18,8 +18,9 @@ use zeroize::Zeroizing;
 use crate::args::{AddUserArgs, RevokeUserArgs, UserCommand, UserRole};
 use crate::client::{Session, renewal, request_id};
 use crate::console::{Console, Document, Table, format_timestamp, plain, span};
-use crate::context::{Context, write_first_context};
+use crate::context::{Context, self_contained, write_first_context};
 use crate::exit::{Exit, Failure};
+use crate::new_file::SecretFile;
 
 /// The name of the client context that `muster user add` writes to a new user's credentials
 /// directory.
@@ -60,12 +61,12 @@ pub(crate) async fn run(
 }
 
 async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let users = session.call(async |mut client| client.list_users(ListUsersRequest::default()).await).await?;
+    let users = session.call(async |client| client.users().list_users(ListUsersRequest::default()).await).await?;
     if !console.is_human_readable() {
         return console.document(&Document::new("UserList", &users));
     }
-    let mut table = Table::new(["NAME", "ROLE", "ADDED", "REVOKED", "KEY"]);
-    for User { name, role, key_fingerprint, added, revoked, .. } in &users.items {
+    let mut table = Table::new(["NAME", "ROLE", "CLUSTERS", "ADDED", "EXPIRES", "REVOKED", "KEY"]);
+    for User { name, role, key_fingerprint, added, revoked, clusters, expires, .. } in &users.items {
         let role = match WireRole::try_from(*role) {
             Ok(WireRole::Viewer) => "viewer",
             Ok(WireRole::Approver) => "approver",
@@ -76,7 +77,9 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
         table.row([
             plain(name).to_string(),
             role.to_owned(),
+            if clusters.is_empty() { "all".to_owned() } else { plain(&clusters.join(",")) },
             format_timestamp(added.as_ref()),
+            expires.as_ref().map(|at| format_timestamp(Some(at))).unwrap_or_default(),
             revoked,
             plain(key_fingerprint).to_string(),
         ]);
@@ -84,17 +87,72 @@ async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
     console.table(&table)
 }
 
-/// Adds a user and writes their credentials directory. The key is generated locally and never sent
-/// to the servers.
+/// Adds a user and writes their credentials. The key is generated locally and never sent to the
+/// servers.
 async fn add(args: &AddUserArgs, context: &Context, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let directory = &args.to;
+    let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(Failure::invalid)?;
+    let (path, not_after, next) = match (&args.to, &args.to_file) {
+        (Some(directory), _) => (
+            directory,
+            add_to_directory(args, directory, &pair, context, session).await?,
+            "give the directory only to its owner, who imports it with `muster context add NAME FOLDER`; then delete \
+             your copy",
+        ),
+        (None, Some(path)) => {
+            let file = SecretFile::prepare(path)?;
+            let (chain, not_after, given) = register(args, &pair, context, session).await?;
+            let pem = Zeroizing::new(chain + &Zeroizing::new(pair.serialize_pem()));
+            file.write(&self_contained(CONTEXT, given, &pem)?)?;
+            (path, not_after, "store the file as a secret, and set MUSTER_CONFIG to its path; then delete your copy")
+        }
+        (None, None) => return Err(Failure::new(Exit::Usage, "--to or --to-file is required")),
+    };
+    let (certificate, not_after) = (path.display().to_string(), format_timestamp(not_after.as_ref()));
+    let message =
+        format!("user/{} added; {certificate} holds the key, and a certificate that expires {not_after}", args.name);
+    console.print_result("UserCertificate", &CertificateSummary { certificate, not_after }, &message, &message)?;
+    console.next(next);
+    Ok(())
+}
+
+/// Adds a user, writes their credentials directory, and returns when the certificate expires.
+async fn add_to_directory(
+    args: &AddUserArgs,
+    directory: &Path,
+    pair: &KeyPair,
+    context: &Context,
+    session: &Session,
+) -> Result<Option<Timestamp>, Failure> {
     let failed =
         |error: &dyn std::fmt::Display| Failure::new(Exit::Failed, format!("{}: {error}", directory.display()));
     if fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some()) {
         let why = format!("{} is not empty: use a new or empty directory for each user", directory.display());
         return Err(Failure::new(Exit::Invalid, why));
     }
-    let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(|error| failed(&error))?;
+    let (certificate, key) = (format!("{}.crt", args.name), format!("{}.key", args.name));
+    // Write the key first, so that a user is never created with a lost key.
+    files::make_directory(directory, 0o700).map_err(|error| failed(&error))?;
+    let key_pem = Zeroizing::new(pair.serialize_pem());
+    files::replace(&directory.join(&key), 0o600, key_pem.as_bytes()).map_err(|error| failed(&error))?;
+    let added = register(args, pair, context, session).await;
+    if added.is_err() {
+        files::remove(&directory.join(&key)).map_err(|error| failed(&error))?;
+    }
+    let (chain, not_after, given) = added?;
+    files::replace(&directory.join(&certificate), 0o644, chain.as_bytes()).map_err(|error| failed(&error))?;
+    let given = Context { certificate: certificate.into(), key: key.into(), ..given };
+    write_first_context(&directory.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
+    Ok(not_after)
+}
+
+/// Adds the user to the fleet. Returns their certificate chain in PEM, its expiry, and the context
+/// through which they reach the fleet.
+async fn register(
+    args: &AddUserArgs,
+    pair: &KeyPair,
+    context: &Context,
+    session: &Session,
+) -> Result<(String, Option<Timestamp>, Context), Failure> {
     let role = match args.role {
         UserRole::Viewer => WireRole::Viewer,
         UserRole::Approver => WireRole::Approver,
@@ -104,44 +162,33 @@ async fn add(args: &AddUserArgs, context: &Context, session: &Session, console: 
         request_id: request_id(),
         name: args.name.clone(),
         role: role.into(),
-        csr_der: renewal::csr_for_key(&pair).map_err(|error| failed(&error))?,
+        csr_der: renewal::csr_for_key(pair).map_err(Failure::invalid)?,
+        clusters: args.clusters.clone(),
+        // 0 would mean no limit.
+        ttl_seconds: args.ttl.map_or(0, |ttl| ttl.as_secs().max(1)),
     };
-    let (certificate, key) = (format!("{}.crt", args.name), format!("{}.key", args.name));
-    // Write the key first, so that a user is never created with a lost key.
-    files::make_directory(directory, 0o700).map_err(|error| failed(&error))?;
-    let key_pem = Zeroizing::new(pair.serialize_pem());
-    files::replace(&directory.join(&key), 0o600, key_pem.as_bytes()).map_err(|error| failed(&error))?;
-    let added = session.call(async |mut client| client.add_user(request.clone()).await).await;
-    if added.is_err() {
-        files::remove(&directory.join(&key)).map_err(|error| failed(&error))?;
-    }
-    let again = format!("muster user revoke {0}; then add {0} again, with another key", args.name);
-    let added = added.map_err(|failure| match failure.exit {
-        Exit::Conflict => failure.with_next(again),
+    let added = session.call(async |client| client.users().add_user(request.clone()).await).await;
+    let UserCertificate { chain_der, not_after } = added.map_err(|failure| match failure.code {
+        Some(tonic::Code::AlreadyExists) => {
+            failure.with_next(format!("muster user revoke {0}; then add {0} again, with another key", args.name))
+        }
         _ => failure,
-    });
-    let UserCertificate { chain_der, not_after } = added?;
+    })?;
     let chain: Vec<CertificateDer<'_>> = chain_der.into_iter().map(CertificateDer::from).collect();
-    files::replace(&directory.join(&certificate), 0o644, certificates_to_pem(&chain).as_bytes())
-        .map_err(|error| failed(&error))?;
-    let mut given = Context { certificate: certificate.into(), key: key.into(), ..context.clone() };
-    given.removed.extend(session.last_response_metadata().removed);
-    write_first_context(&directory.join("config.toml"), CONTEXT, &given, None).map_err(|error| failed(&error))?;
-    let (certificate, not_after) = (directory.display().to_string(), format_timestamp(not_after.as_ref()));
-    let message =
-        format!("user/{} added; {certificate} holds the key, and a certificate that expires {not_after}", args.name);
-    console.print_result("UserCertificate", &CertificateSummary { certificate, not_after }, &message, &message)?;
-    console.next(
-        "give the directory only to its owner, who imports it with `muster context add NAME FOLDER`; then delete \
-         your copy",
-    );
-    Ok(())
+    let mut given = context.clone();
+    let metadata = session.last_response_metadata();
+    given.removed.extend(metadata.removed);
+    given.learned.extend(metadata.servers.into_iter().filter(|url| !context.learned.contains(url)));
+    Ok((certificates_to_pem(&chain), not_after, given))
 }
 
 async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let (name, with_grants) = (plain(&args.name), args.with_grants);
-    let request = ListUsersRequest { grants_of: args.name.clone() };
-    let listed = session.call(async |mut client| client.list_users(request.clone()).await).await?;
+    let request = ListUsersRequest { grants_of: args.name.clone(), ..Default::default() };
+    let listed = session.call(async |client| client.users().list_users(request.clone()).await).await?;
+    if args.ignore_not_found && listed.items.iter().all(|user| user.name != args.name) {
+        return Ok(());
+    }
     let before = listed.items.into_iter().flat_map(|user| user.grants);
     let ending: Vec<Grant> = before.filter(|grant| with_grants && grant.revocable).collect();
     let named = |grant: &Grant| plain(&format!("{}/{}", grant.kind, grant.id));
@@ -149,7 +196,7 @@ async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console)
     console.confirm(&format!("Revoke {}? The key becomes permanently invalid.", all.join(", ")), args.yes)?;
     let request =
         RevokeUserRequest { request_id: request_id(), name: args.name.clone(), with_grants, force: args.force };
-    let revoked = session.call(async |mut client| client.revoke_user(request.clone()).await).await?;
+    let revoked = session.call(async |client| client.users().revoke_user(request.clone()).await).await?;
     if !console.is_human_readable() {
         return console.document(&Document::new("User", &revoked));
     }

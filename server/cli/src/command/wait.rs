@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use muster_cluster::condition::{ClusterCondition, NodeCondition};
 use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::HealthProblem, put::Item};
+use muster_proto::admin::v1::{ListServersRequest, Server, server::State as ServerState};
 use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray;
 
@@ -20,6 +21,9 @@ use crate::verdict::disconnected_reason;
 
 /// The default timeout of `muster wait`, long enough for machines to boot from the network.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+
+/// The interval between lists of the servers. Unlike a watch, each list is confirmed by a quorum.
+const VOTERS_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) async fn run(
     args: &WaitArgs,
@@ -49,6 +53,10 @@ pub(crate) async fn run(
             (Subject::Cluster(name), Condition::Version(version)) => {
                 Box::pin(rollout::wait(name, version, session, &seen, console)).await
             }
+            (Subject::Fleet, Condition::Voters(count)) => Box::pin(voters(*count, session, &seen, console)).await,
+            (Subject::Fleet, _) | (_, Condition::Voters(_)) => {
+                Err(usage_error("for the fleet, and only for it, use: muster wait fleet --for voters=3"))
+            }
             (Subject::Node(_), Condition::Ready { .. } | Condition::Version(_)) => {
                 Err(usage_error("this condition applies to clusters; for a node, use --for phase=Ready"))
             }
@@ -64,9 +72,34 @@ pub(crate) async fn run(
             format!("timed out after {}; last seen: {}", span(limit.as_secs()), seen.borrow()),
         )
         .with_next(match &args.subject {
+            Subject::Fleet => "muster server list".to_owned(),
             Subject::Node(id) => format!("muster describe node {id}"),
             Subject::Cluster(name) => format!("muster cluster describe {name}; muster get nodes --cluster {name}"),
         })),
+    }
+}
+
+/// Waits until a quorum confirms that `count` voters respond to the leader.
+async fn voters(count: usize, session: &Session, seen: &RefCell<String>, console: &mut Console) -> Result<(), Failure> {
+    let request = ListServersRequest::default();
+    loop {
+        let progress = match session.call(async |client| client.servers().list_servers(request).await).await {
+            Ok(list) => {
+                let votes = |server: &&Server| matches!(server.state(), ServerState::Leader | ServerState::Follower);
+                let found = list.items.iter().filter(votes).count();
+                let progress = format!("voters {found}/{count}");
+                if found >= count {
+                    return console.print_result("ServerList", &list, "fleet", &format!("fleet: {progress}"));
+                }
+                progress
+            }
+            Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Sealed) => failure.message,
+            Err(failure) => return Err(failure),
+        };
+        if seen.replace(progress.clone()) != progress {
+            console.info(&progress);
+        }
+        tokio::time::sleep(VOTERS_POLL_INTERVAL).await;
     }
 }
 

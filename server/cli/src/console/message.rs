@@ -72,18 +72,17 @@ mod tests {
             json_line(&Document::new("LockList", &mk_locks())).unwrap(),
             concat!(
                 r#"{"apiVersion":"muster/v1","kind":"LockList","items":[{"cluster":"prod","kind":"etcd-join","#,
+                r#""holder":"","holderName":"","#,
                 r#""since":"2026-11-22T12:00:00+00:00","waiting":["cp2","on"],"grants":"2"}]}"#
             )
         );
     }
 
     #[test]
-    fn default_values_are_omitted() {
-        let cluster = Cluster { id: "c1".into(), workers_desired: 8, ..Cluster::default() };
-        assert_eq!(
-            json_line(&Document::new("Cluster", &cluster)).unwrap(),
-            r#"{"apiVersion":"muster/v1","kind":"Cluster","id":"c1","workersDesired":8}"#
-        );
+    fn default_values_are_present() {
+        let cluster = serde_json::to_value(Document::new("Cluster", &Cluster::default())).unwrap();
+        let values = ["workersReady", "initialised", "warnings"].map(|field| cluster[field].to_string());
+        assert_eq!(values, ["0", "false", "[]"]);
     }
 
     #[test]

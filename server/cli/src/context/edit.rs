@@ -53,6 +53,9 @@ pub(super) fn edit<T>(path: &Path, name: &str, change: impl FnOnce(&mut Config) 
         Err(error) => return Err(io(error)),
     };
     let config: Config = toml::from_str(&before).map_err(|error| unusable(error.to_string()))?;
+    if config.credentials.is_some() {
+        return Err(unusable("a file with inline credentials is never changed".to_owned()));
+    }
     let mut after = config.clone();
     let outcome = change(&mut after);
     if after == config {

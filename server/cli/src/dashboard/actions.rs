@@ -198,25 +198,25 @@ async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Fai
         Action::Approve(all) => approve(session, all).await,
         Action::Decide(operation, all) => decide(session, operation, all).await,
         Action::Maintain(request) => {
-            session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
+            session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
             Ok(ActionOutcome::new(format!("The {} was requested.", request.action().as_str_name().to_lowercase())))
         }
         Action::Pause(request) => {
-            session.call(async |mut client| client.pause_maintenance(request.clone()).await).await?;
+            session.call(async |client| client.clusters().pause_maintenance(request.clone()).await).await?;
             Ok(ActionOutcome::new("Maintenance was paused.".to_owned()))
         }
         Action::Resume(request) => {
-            session.call(async |mut client| client.resume_maintenance(request.clone()).await).await?;
+            session.call(async |client| client.clusters().resume_maintenance(request.clone()).await).await?;
             Ok(ActionOutcome::new("Maintenance was resumed.".to_owned()))
         }
         Action::Revoke(id) => {
             let request = RevokeTokenRequest { request_id: request_id(), id: id.clone() };
-            session.call(async |mut client| client.revoke_token(request.clone()).await).await?;
+            session.call(async |client| client.tokens().revoke_token(request.clone()).await).await?;
             Ok(ActionOutcome::new(format!("Token {id} is revoked.")))
         }
         Action::CreateToken(request) => token_line(session, request).await,
         Action::CreateJoinCommand(request) => {
-            let line = session.call(async |mut client| client.create_join_command(request.clone()).await).await?;
+            let line = session.call(async |client| client.tokens().create_join_command(request.clone()).await).await?;
             Ok(ActionOutcome {
                 secret: Some(line.line),
                 ..ActionOutcome::new("Run this on the machine, as root.".to_owned())
@@ -251,7 +251,7 @@ async fn decide(session: &Session, operation: NodeAction, all: Vec<NodeRequest>)
 async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<ActionOutcome, Failure> {
     let results = match &all[..] {
         [one] => {
-            let node = session.call(async |mut client| client.approve_node(one.clone()).await).await;
+            let node = session.call(async |client| client.nodes().approve_node(one.clone()).await).await;
             let not_approved =
                 |it: Failure| Failure { message: format!("The machine was not approved: {}", it.message), ..it };
             vec![Ok(node.map_err(not_approved)?)]
@@ -295,7 +295,7 @@ async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<Ac
 
 async fn read_log(session: &Session, node: String) -> Result<ActionOutcome, Failure> {
     let request = FollowLogsRequest { node, no_follow: true };
-    let mut stream = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
+    let mut stream = session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?;
     let mut lines = Vec::new();
     while let Some(line) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
         lines.push(format!("{}  {}", line.step, line.text));

@@ -196,7 +196,7 @@ async fn follow_records(fleet: &Fleet, fleet_cache: &FleetCache, watch: &mut Wat
             // outdated.
             let confirmed = fleet_cache.read_records().status.stale;
             let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
-            let asking = session.call(async |mut client| client.get_status(request.clone()).await);
+            let asking = session.call(async |client| client.fleet().get_status(request.clone()).await);
             match timeout(STATUS_TIMEOUT, Box::pin(asking)).await {
                 // The watched server is partitioned, and another server has quorum.
                 Ok(Ok(_)) if confirmed => return Ok(()),
@@ -216,7 +216,7 @@ async fn follow_events(fleet: &Fleet, fleet_cache: &FleetCache) -> Result<(), Fa
     let since = now().as_second().saturating_sub(i64::try_from(EVENTS_SINCE.as_secs()).unwrap_or(0));
     let since = (after == 0).then_some(muster_proto::Timestamp { seconds: since, nanos: 0 });
     let request = ListEventsRequest { after, since, ..ListEventsRequest::default() };
-    let mut stream = session.call(async |mut client| client.watch_events(request.clone()).await).await?;
+    let mut stream = session.call(async |client| client.fleet().watch_events(request.clone()).await).await?;
     while let Some(event) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
         fleet_cache.change(|records| records.take(event));
     }

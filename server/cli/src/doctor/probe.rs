@@ -163,7 +163,9 @@ async fn probe_server(context: &Context, url: String, within: Duration) -> Serve
     let answer = if reached.connection == Connection::Accepted {
         let only = Context { servers: vec![url.clone()], learned: Vec::new(), ..context.clone() };
         match Session::from_context(&only, Some(within)) {
-            Ok(session) => session.call(async |mut client| client.get_status(GetStatusRequest::default()).await).await,
+            Ok(session) => {
+                session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await
+            }
             Err(failure) => Err(failure),
         }
     } else {
@@ -181,11 +183,11 @@ fn best_status(probed: &[ServerProbe]) -> Option<Status> {
 async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
     let mut skipped = Vec::new();
     let mut missing = |about, failure: Failure| skipped.push(SkippedCheck { about, why: failure.message });
-    match session.call(async |mut client| client.list_clusters(ListClustersRequest::default()).await).await {
+    match session.call(async |client| client.clusters().list_clusters(ListClustersRequest::default()).await).await {
         Ok(list) => fleet.clusters = list.items,
         Err(failure) => missing("clusters", failure),
     }
-    match session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await {
+    match session.call(async |client| client.nodes().list_nodes(ListNodesRequest::default()).await).await {
         Ok(list) => fleet.nodes = list.items,
         Err(failure) => missing("machines", failure),
     }

@@ -21,7 +21,7 @@ pub(crate) async fn free(
         reason: args.reason.clone().unwrap_or_default(),
         dry_run: true,
     };
-    let seen = session.call(async |mut client| client.release_lock(dry_run_request.clone()).await).await?;
+    let seen = session.call(async |client| client.jobs().release_lock(dry_run_request.clone()).await).await?;
     match &seen.etcd {
         Some(etcd) => {
             console.info(&format!("etcd members, as last observed ({}):", format_timestamp(etcd.since.as_ref())));
@@ -48,7 +48,7 @@ pub(crate) async fn free(
     console.confirm(&format!("Release {what}? {risk}."), args.yes)?;
     let request =
         ReleaseLockRequest { request_id: request_id(), holder: lock.holder.clone(), dry_run: false, ..dry_run_request };
-    let freed = session.call(async |mut client| client.release_lock(request.clone()).await).await?;
+    let freed = session.call(async |client| client.jobs().release_lock(request.clone()).await).await?;
     let name = plain(&format!("lock/{}/{}", lock.cluster, lock.kind));
     console.print_result("FreedLock", &freed, &name, &format!("released {what}"))?;
     console.next("muster get locks");

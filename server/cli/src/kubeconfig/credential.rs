@@ -124,8 +124,10 @@ impl Source<'_> {
             ttl_seconds: self.ttl_s(),
             bindings: bindings.into(),
         };
-        let issued =
-            self.session.call(async |mut client| client.issue_cluster_certificate(request.clone()).await).await?;
+        let issued = self
+            .session
+            .call(async |client| client.clusters().issue_cluster_certificate(request.clone()).await)
+            .await?;
         let [at_s, until_s] = [&issued.server_time, &issued.not_after].map(|at| at.as_ref().map_or(0, |at| at.seconds));
         // Subtract 1 second, because all these times are rounded down.
         let (got_s, left_s) = (now_s(), until_s.saturating_sub(at_s).clamp(1, i64::from(u32::MAX)) - 1);

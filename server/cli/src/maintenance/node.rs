@@ -36,7 +36,7 @@ pub(crate) async fn run(
     }
     let ids = nodes.iter().map(|node| node.id.clone()).collect();
     let request = MaintainNodesRequest { request_id: request_id(), nodes: ids, action: action.into(), drain, now };
-    session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
+    session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
     if which.no_wait || action == Action::Skip {
         let done = if action == Action::Skip { "skipped" } else { "queued" };
         return nodes.iter().try_for_each(|node| print_outcome(node, done, console));
@@ -62,7 +62,7 @@ async fn select_nodes(
         // Pool names are unique only within a cluster.
         let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
         let all = ListNodesRequest { cluster, pool, ..ListNodesRequest::default() };
-        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
         let is_for = |node: &Node| match action {
             Action::Uncordon => step(node) != Step::Idle,
             _ => matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady),

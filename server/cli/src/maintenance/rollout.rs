@@ -46,7 +46,7 @@ pub(crate) async fn upgrade(
         console.confirm("Begin?", args.yes)?;
     }
     // Send an unchanged request too, because it updates the options of a running rollout.
-    let cluster = session.call_slow(async |mut client| client.upgrade_cluster(request.clone()).await).await?;
+    let cluster = session.call_slow(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
     let to = plain(&with_v_prefix(&args.to));
     let is_upgrading = !plan.unchanged || show::running_rollout(&cluster).is_some_and(show::is_upgrade);
     let outcome = match (is_upgrading, plan.unchanged) {
@@ -127,17 +127,17 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
     versions.sort_by_key(|version| VersionNumbers::of(version));
     let release = |version: String| match files.map(|files| files.get(&version).filter(|files| !files.is_empty())) {
         Some(None) => Err(Failure::new(Exit::Invalid, format!("--files has no entry for {}", plain(&version)))),
-        named => {
-            let files_json = named.flatten().map(|files| serde_json::json!(files).to_string()).unwrap_or_default();
-            Ok(UpgradeRelease { version, files_json })
-        }
+        named => Ok(UpgradeRelease {
+            version,
+            files: named.flatten().into_iter().flatten().cloned().map(Into::into).collect(),
+        }),
     };
     versions.into_iter().chain([with_v_prefix(to)]).map(release).collect()
 }
 
 async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<RolloutPlan, Failure> {
     let (spinner, mut plan) = (console.spinner("inspecting the cluster"), None);
-    let responses = session.call_slow(async |mut client| client.plan_upgrade(request.clone()).await).await?;
+    let responses = session.call_slow(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
     let mut each = |answer: RolloutPlan| {
         plan = Some(answer);
         Ok(ControlFlow::Break(()))
@@ -180,10 +180,10 @@ pub(crate) async fn send_maintenance_action(
     let cluster = session.chosen_cluster(name).await?.id;
     let request = MaintenanceRequest { request_id: request_id(), cluster };
     let cluster = session
-        .call(async |mut client| match action {
-            Action::Pause => client.pause_maintenance(request.clone()).await,
-            Action::Resume => client.resume_maintenance(request.clone()).await,
-            Action::CancelRollout => client.cancel_rollout(request.clone()).await,
+        .call(async |client| match action {
+            Action::Pause => client.clusters().pause_maintenance(request.clone()).await,
+            Action::Resume => client.clusters().resume_maintenance(request.clone()).await,
+            Action::CancelRollout => client.clusters().cancel_rollout(request.clone()).await,
         })
         .await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));

@@ -60,7 +60,7 @@ async fn adopt(node: &Node, session: &Session) -> Result<Node, Failure> {
         return Err(Failure::new(Exit::Conflict, plain(&problem)));
     }
     let request = NodeRequest { request_id: request_id(), node: node.id.clone(), ..NodeRequest::default() };
-    session.call(async |mut client| client.adopt_node(request.clone()).await).await
+    session.call(async |client| client.nodes().adopt_node(request.clone()).await).await
 }
 
 /// Looks up the nodes that the arguments select, without duplicates.
@@ -79,7 +79,7 @@ async fn select(
     }
     if args.all {
         let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
-        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
         let unknown = nodes.iter().filter(|node| is_unchecked(node)).count();
         if unknown > 0 {
             console.warn(&format!(

@@ -58,7 +58,7 @@ pub(crate) async fn run(
         undo: args.undo,
         force: args.force,
     };
-    let after = session.call(async |mut client| client.approve_node(request.clone()).await).await?;
+    let after = session.call(async |client| client.nodes().approve_node(request.clone()).await).await?;
     approved(&after, console)?;
     if let Some(offer) = offer.filter(|offer| request.name.is_empty() && offer.name != after.name) {
         let why = if offer.note.is_empty() { "there was no prompt, and its pool has no `names:`" } else { &offer.note };
@@ -78,7 +78,7 @@ async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Resul
     let Some(to) = to.filter(|_| node.offer.is_some()) else { return Ok(node.offer.clone()) };
     let request =
         ListNodesRequest { node: node.id.clone(), suggest_name_for: to.path(), ..ListNodesRequest::default() };
-    let found = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    let found = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
     Ok(found.into_iter().find(|found| found.id == node.id).and_then(|found| found.offer))
 }
 

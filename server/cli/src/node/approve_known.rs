@@ -24,10 +24,11 @@ pub(crate) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let clusters = ListClustersRequest { cluster: cluster.unwrap_or_default().to_owned() };
-    let clusters = session.call(async |mut client| client.list_clusters(clusters.clone()).await).await?;
+    let clusters = ListClustersRequest { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() };
+    let clusters = session.call(async |client| client.clusters().list_clusters(clusters.clone()).await).await?;
     let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
-    let mut nodes = session.call(async |mut client| client.list_nodes(ListNodesRequest::default()).await).await?.items;
+    let mut nodes =
+        session.call(async |client| client.nodes().list_nodes(ListNodesRequest::default()).await).await?.items;
     // A machine that differs from its entry in the cluster file has no cluster assigned.
     let is_selected = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
     nodes.retain(|node| is_selected(&node.cluster));
@@ -100,7 +101,7 @@ pub(crate) async fn approve_all(
     approvals: &[ApproveNodeRequest],
 ) -> Result<Vec<Result<Node, String>>, Failure> {
     let request = ApproveNodesRequest { approvals: approvals.to_vec() };
-    let response = session.call(async |mut client| client.approve_nodes(request.clone()).await).await?;
+    let response = session.call(async |client| client.nodes().approve_nodes(request.clone()).await).await?;
     Ok(response.approvals.into_iter().map(|it| it.node.ok_or_else(|| plain(&it.refusal))).collect())
 }
 

@@ -55,7 +55,7 @@ pub(crate) async fn run(
 async fn waiting(session: &Session, suggest_name_for: String) -> Result<BTreeMap<String, Node>, Failure> {
     let request =
         ListNodesRequest { phase: Phase::PendingApproval.into(), suggest_name_for, ..ListNodesRequest::default() };
-    let nodes = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
     // A node restored from a backup is also in this phase, but has no machine yet.
     let machines = nodes.into_iter().filter(|node| node.phase() == Phase::PendingApproval && node.name.is_empty());
     Ok(machines.map(|node| (node.id.clone(), node)).collect())

@@ -219,6 +219,9 @@ pub struct RemoveNodeArgs {
     /// The machine requests approval again, and `muster node approve --undo` restores its node.
     #[arg(long, conflicts_with_all = ["waiting", "powered_off", "dry_run"])]
     pub forget: bool,
+    /// Skip the named nodes that do not exist
+    #[arg(long, conflicts_with_all = ["waiting", "selector"])]
+    pub ignore_not_found: bool,
     /// The options of the removal.
     #[command(flatten)]
     pub removal: RemovalArgs,

@@ -33,7 +33,7 @@ pub(crate) async fn run(
         dry_run: args.dry_run,
         ..ApplyClusterRequest::default()
     };
-    let applied = session.call_slow(async |mut client| client.apply_cluster(request.clone()).await).await?;
+    let applied = session.call_slow(async |client| client.clusters().apply_cluster(request.clone()).await).await?;
     match console.format {
         Format::Json | Format::Yaml => console.document(&Document::new("ApplyClusterResponse", &applied))?,
         Format::Table | Format::Wide | Format::Name => {

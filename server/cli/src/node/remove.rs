@@ -14,7 +14,7 @@ use crate::args::{NodeArgs, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs};
 use crate::client::{Client, RetryPolicy, Session, Update, Watch, request_id};
 use crate::command::fingerprint::{Applicant, confirm_fingerprint};
 use crate::console::{Console, plain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure, optional};
 use crate::show;
 
 /// Checks whether the node's removal has started and not finished.
@@ -23,10 +23,10 @@ pub(crate) fn is_being_removed(node: &Node) -> bool {
 }
 
 /// Starts the removal of one node with the default options, and returns the node.
-pub(super) async fn start(mut client: Client, request: &NodeRequest) -> tonic::Result<tonic::Response<Node>> {
+pub(super) async fn start(client: Client, request: &NodeRequest) -> tonic::Result<tonic::Response<Node>> {
     let NodeRequest { request_id, node, reason, .. } = request.clone();
     let request = RemoveNodesRequest { request_id, nodes: vec![node], reason, ..RemoveNodesRequest::default() };
-    Ok(client.remove_nodes(request).await?.map(|mut response| response.nodes.pop().unwrap_or_default()))
+    Ok(client.nodes().remove_nodes(request).await?.map(|mut response| response.nodes.pop().unwrap_or_default()))
 }
 
 pub(super) async fn run(
@@ -35,7 +35,16 @@ pub(super) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let which = NodeArgs { nodes: args.nodes, selector: args.selector, reason: None, yes: args.removal.yes };
+    let mut names = args.nodes;
+    if args.ignore_not_found {
+        for name in std::mem::take(&mut names) {
+            names.extend(optional(session.node(&name, cluster).await, true)?.map(|_| name));
+        }
+        if names.is_empty() {
+            return Ok(Exit::Done);
+        }
+    }
+    let which = NodeArgs { nodes: names, selector: args.selector, reason: None, yes: args.removal.yes };
     let nodes = select_nodes(NodeAction::Remove, &which, session, cluster).await?;
     if args.forget {
         return forget(&nodes, &args.removal, session, console).await;
@@ -82,7 +91,7 @@ pub(super) async fn replace(
 
 async fn only_waiting_machine(session: &Session) -> Result<Node, Failure> {
     let request = ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() };
-    let mut waiting = session.call(async |mut client| client.list_nodes(request.clone()).await).await?.items;
+    let mut waiting = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
     match (waiting.len(), waiting.pop()) {
         (1, Some(machine)) => Ok(machine),
         (_, None) => Err(Failure::new(Exit::Conflict, "no machine is pending approval")
@@ -94,7 +103,7 @@ async fn only_waiting_machine(session: &Session) -> Result<Node, Failure> {
 
 async fn send(session: &Session, request: &RemoveNodesRequest) -> Result<RemoveNodesResponse, Failure> {
     let request = RemoveNodesRequest { request_id: request_id(), ..request.clone() };
-    Box::pin(session.call(async |mut client| client.remove_nodes(request.clone()).await)).await
+    Box::pin(session.call(async |client| client.nodes().remove_nodes(request.clone()).await)).await
 }
 
 async fn remove(
@@ -240,7 +249,7 @@ async fn forget(nodes: &[Node], args: &RemovalArgs, session: &Session, console: 
     for node in nodes {
         let (reason, force) = (args.reason.clone().unwrap_or_default(), args.drain.force);
         let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force };
-        match session.call(async |mut client| client.forget_node(request.clone()).await).await {
+        match session.call(async |client| client.nodes().forget_node(request.clone()).await).await {
             Ok(after) => {
                 changed(&after, "forgotten", console)?;
                 console.next(&plain(&hint_after_forgetting(node)));

@@ -13,7 +13,7 @@ use crate::exit::{Exit, Failure};
 
 pub(crate) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let waiting = ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() };
-    let waiting = session.call(async |mut client| client.list_nodes(waiting.clone()).await).await?.items;
+    let waiting = session.call(async |client| client.nodes().list_nodes(waiting.clone()).await).await?.items;
     let is_selected = |node: &Node| {
         let from = node.from.parse::<IpAddr>();
         from.is_ok_and(|from| args.from.is_none_or(|network| network.contains(&from.to_canonical())))
@@ -23,7 +23,7 @@ pub(crate) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut 
     console
         .confirm(&format!("Remove {} pending machines{from}?", nodes.len()), args.removal.yes || nodes.is_empty())?;
     let request = RemovePendingNodesRequest { request_id: request_id(), nodes };
-    let done = session.call(async |mut client| client.remove_pending_nodes(request.clone()).await).await?;
+    let done = session.call(async |client| client.nodes().remove_pending_nodes(request.clone()).await).await?;
     console.print_result(
         "RemovePendingNodesResponse",
         &done,

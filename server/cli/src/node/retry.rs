@@ -38,7 +38,7 @@ pub(super) async fn run(
             action: Action::Retry.into(),
             ..MaintainNodesRequest::default()
         };
-        session.call(async |mut client| client.maintain_nodes(request.clone()).await).await?;
+        session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
         maintained.iter().try_for_each(|node| changed(node, RETRY.done(), console))?;
         if others.is_empty() {
             console.next(&plain(&RETRY.next(first)));
@@ -62,7 +62,7 @@ async fn select_nodes(args: &RetryArgs, session: &Session, cluster: Option<&str>
             return Err(Failure::new(Exit::Conflict, format!("no pool {pool:?}")).with_next("muster get pools"));
         }
         let all = ListNodesRequest { cluster: show::cluster_name(&cluster), pool, ..ListNodesRequest::default() };
-        nodes = session.call(async |mut client| client.list_nodes(all.clone()).await).await?.items;
+        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
         nodes.retain(|node| has_labels(node, args.selector.as_ref()) && RETRY.applies_to(node));
     }
     Ok(nodes)

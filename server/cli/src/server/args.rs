@@ -108,6 +108,12 @@ pub struct JoinServerArgs {
     // Shares its clap ID with the global `--config`, and so overrides that option here.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
+    /// Exit as soon as the request waits for approval; repeat the command after the approval
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Whether `--output json` is given.
+    #[arg(skip)]
+    pub json: bool,
 }
 
 /// Subcommands of `muster server token`. Use `muster token list` and `muster token revoke` to list
@@ -135,6 +141,9 @@ pub struct CreateServerTokenArgs {
     /// Token lifetime
     #[arg(long, default_value = "1h", value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Duration,
+    /// Write the token to this new file (mode 0600) instead of printing it
+    #[arg(long, value_name = "FILE")]
+    pub to: Option<std::path::PathBuf>,
 }
 
 /// Arguments that select one server.
@@ -157,6 +166,9 @@ pub struct ApproveServerArgs {
     /// Approve without comparing the fingerprint
     #[arg(short, long)]
     pub yes: bool,
+    /// Also promote the server, which becomes a voter once it runs and has caught up
+    #[arg(long)]
+    pub voter: bool,
 }
 
 /// Arguments of `muster server remove`.
@@ -174,6 +186,9 @@ pub struct RemoveServerArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Succeed if the server does not exist
+    #[arg(long)]
+    pub ignore_not_found: bool,
 }
 
 /// Arguments of `muster server transfer-leader`.
@@ -206,7 +221,7 @@ pub enum SealCommand {
 pub enum UserCommand {
     /// List users with their roles and key fingerprints
     List,
-    /// Add a user and write their key and certificate to a directory
+    /// Add a user and write their key and certificate to a directory or a file
     Add(AddUserArgs),
     /// Revoke a user permanently
     ///
@@ -228,8 +243,17 @@ pub struct AddUserArgs {
     #[arg(long, value_enum)]
     pub role: UserRole,
     /// New or empty directory for the key, certificate and client configuration
-    #[arg(long, value_name = "FOLDER")]
-    pub to: PathBuf,
+    #[arg(long, value_name = "FOLDER", required_unless_present = "to_file")]
+    pub to: Option<PathBuf>,
+    /// New file for all three, which the CLI never modifies; for the secret store of a CI system
+    #[arg(long, value_name = "FILE", conflicts_with = "to")]
+    pub to_file: Option<PathBuf>,
+    /// Limit the role to these existing clusters [default: the whole fleet]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    pub clusters: Vec<String>,
+    /// End the user's access after this time [default: a certificate for 1 year that can be renewed]
+    #[arg(long, value_parser = values::duration, value_name = "DURATION")]
+    pub ttl: Option<Duration>,
 }
 
 /// Arguments of `muster user revoke`.
@@ -248,6 +272,9 @@ pub struct RevokeUserArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Succeed if the user does not exist
+    #[arg(long)]
+    pub ignore_not_found: bool,
 }
 
 /// A user's role. Each role includes the permissions of the roles before it.

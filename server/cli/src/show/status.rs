@@ -52,6 +52,7 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         leader if leader == status.server_id => format!("server {leader} (this one), term {}", status.raft_term),
         leader => format!("server {leader}, term {}", status.raft_term),
     };
+    let of_fleet = |text: String| if status.user_clusters.is_empty() { text } else { String::new() };
     fields
         .add("Warning", status.rollback.clone())
         .add("Queue is full for", status.full_networks.join(", "))
@@ -61,11 +62,12 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         .add("Upgrade", status.upgrade.clone())
         .add("Sealed", sealed)
         .add("Leader", leader)
-        .add("Voters", Voters::from_servers(&status.servers).summary())
+        .add("Limited to", status.user_clusters.join(", "))
+        .add("Voters", of_fleet(Voters::from_servers(&status.servers).summary()))
         .add("Applied index", status.applied_index.to_string())
         .add("Root pin", status.root_pin.clone())
         .add("Enrolment", status.enrolment_urls.join(", "))
-        .add("Last backup", last_backup(status, now))
+        .add("Last backup", of_fleet(last_backup(status, now)))
         .add("Clock", clock(status, now))
         .add("Agents", format!("{} connected", status.connected_agents))
         .add("Tokens", format!("{} live", status.tokens_live));

@@ -207,10 +207,10 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
         let mut items = fleet.clusters.clone();
         items.iter_mut().for_each(secrets::redact_cluster);
         let what = "cluster specs and status";
-        bundle.add("fleet/clusters.json", what, document("ClusterList", &ClusterList { items })?);
+        bundle.add("fleet/clusters.json", what, document("ClusterList", &ClusterList { items, ..Default::default() })?);
     }
     if fleet.has("machines") {
-        let mut nodes = NodeList { items: fleet.nodes.clone() };
+        let mut nodes = NodeList { items: fleet.nodes.clone(), ..Default::default() };
         nodes.items.iter_mut().for_each(secrets::redact_node);
         let what = "machines, their steps and failures";
         bundle.add("fleet/nodes.json", what, document("NodeList", &nodes)?);
@@ -221,7 +221,7 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
         bundle.add("fleet/facts.txt", "facts reported by each machine", fields.render());
     }
     if fleet.has("events") {
-        let events = EventList { items: fleet.events.clone() };
+        let events = EventList { items: fleet.events.clone(), ..Default::default() };
         bundle.add("fleet/events.json", "event history", document("EventList", &events)?);
     }
     Ok(())
@@ -255,18 +255,19 @@ async fn more_lists(
     }
     let tokens = ("TokenList", "tokens", "tokens by their public ids");
     let tokens =
-        list(session, bundle, tokens, async |mut client| client.list_tokens(ListTokensRequest::default()).await)
+        list(session, bundle, tokens, async |client| client.tokens().list_tokens(ListTokensRequest::default()).await)
             .await?;
     names.learn_tokens(&tokens.unwrap_or_default().items);
     let locks = ("LockList", "locks", "lock holders and queues");
-    list(session, bundle, locks, async |mut client| client.list_locks(ListLocksRequest::default()).await).await?;
+    list(session, bundle, locks, async |client| client.jobs().list_locks(ListLocksRequest::default()).await).await?;
     let seal = ("Seal", "seal", "data key numbers and the servers that hold them");
-    list(session, bundle, seal, async |mut client| client.get_seal(GetSealRequest {}).await).await?;
+    list(session, bundle, seal, async |client| client.fleet().get_seal(GetSealRequest {}).await).await?;
     let cas = ("CaStatus", "ca", "the fleet's root CA pin and rotation status");
-    list(session, bundle, cas, async |mut client| client.get_ca_status(GetCaStatusRequest {}).await).await?;
+    list(session, bundle, cas, async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await?;
     let users = ("UserList", "users", "users, their roles, and hashes of their keys");
     let users =
-        list(session, bundle, users, async |mut client| client.list_users(ListUsersRequest::default()).await).await?;
+        list(session, bundle, users, async |client| client.users().list_users(ListUsersRequest::default()).await)
+            .await?;
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Node names can repeat across clusters, so the file is named by ID.
@@ -286,7 +287,7 @@ async fn more_lists(
 
 async fn fetch_node_log(session: &Session, node: &Node) -> Result<String, Failure> {
     let request = FollowLogsRequest { node: node.id.clone(), no_follow: true };
-    let lines = session.call(async |mut client| client.follow_logs(request.clone()).await).await?;
+    let lines = session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?;
     let mut text = String::new();
     let mut each = |line: LogLine| {
         text.push_str(&format!("{} {} {}\n", format_timestamp(line.at.as_ref()), plain(&line.step), plain(&line.text)));

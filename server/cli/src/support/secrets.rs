@@ -58,7 +58,13 @@ static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 pub(super) fn redact(text: &str) -> String {
     let mut text = redact_pem(text, "PRIVATE KEY");
     for secret in SECRETS.iter() {
-        text = secret.replace_all(&text, format!("${{1}}{MARK}${{2}}")).into_owned();
+        let redacted = secret.replace_all(&text, |found: &regex::Captures<'_>| {
+            let (before, after) = (&found[1], found.get(2).map_or("", |it| it.as_str()));
+            // A flag such as `"hasOwnToken": false` is no secret, and its document must stay valid JSON.
+            let is_flag = matches!(found[0][before.len()..].trim_end_matches([',', '}']), "true" | "false");
+            if is_flag { found[0].to_owned() } else { format!("{before}{MARK}{after}") }
+        });
+        text = redacted.into_owned();
     }
     text
 }
@@ -103,11 +109,11 @@ pub(super) fn redact_pem(text: &str, kind: &str) -> String {
 /// drift. Drift comes from manual edits on the nodes, so it may contain anything.
 pub(super) fn redact_cluster(cluster: &mut Cluster) {
     if let Some(spec) = &mut cluster.spec {
-        let mut fields: Value = serde_json::from_str(&spec.json).unwrap_or_default();
+        let mut fields: Value = serde_json::to_value(&*spec).unwrap_or_default();
         fields.get_mut("kubeadm").into_iter().for_each(redact_fields);
         let pools = fields.get_mut("pools").and_then(Value::as_array_mut).into_iter().flatten();
         pools.filter_map(|pool| pool.get_mut("kubelet")).for_each(redact_fields);
-        spec.json = fields.to_string();
+        *spec = serde_json::from_value(fields).unwrap_or_default();
     }
     if let Some(configuration) = &mut cluster.configuration {
         let texts = configuration.drift.iter_mut().chain([&mut configuration.keep]);
@@ -156,6 +162,12 @@ fn is_secret(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn boolean_fields_with_secret_like_names_are_kept() {
+        let text = r#"{ "hasOwnToken": true, "usesPassword": false}"#;
+        assert_eq!(redact(text), text);
+    }
 
     #[test]
     fn secrets_are_redacted_but_their_public_parts_are_kept() {

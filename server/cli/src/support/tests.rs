@@ -80,13 +80,13 @@ async fn existing_file_is_not_overwritten() {
 fn support_bundle_redacts_drift_values_and_secret_kubelet_settings() {
     use muster_cluster::Preflight;
     use muster_cluster::configuration::difference::Difference;
-    use muster_proto::admin::v1::{Cluster, ClusterConfiguration, ClusterSpec, Condition, Node};
+    use muster_proto::admin::v1::{Cluster, ClusterConfiguration, Condition, Node};
 
     let conditions = vec![Condition { r#type: "Drifted".into(), message: "canary".into(), ..Condition::default() }];
-    let json = r#"{"pools":[{"name":"w","kubelet":{"staticPodURLHeader":{"X-Key":["canary"]}}}]}"#.to_owned();
+    let json = r#"{"pools":[{"name":"w","kubelet":{"staticPodURLHeader":{"X-Key":["canary"]}}}]}"#;
     let (drift, keep) = (vec!["canary".to_owned()], "canary".to_owned());
     let mut cluster = Cluster {
-        spec: Some(ClusterSpec { json }),
+        spec: serde_json::from_str(json).unwrap(),
         configuration: Some(ClusterConfiguration { drift, keep, ..ClusterConfiguration::default() }),
         conditions: conditions.clone(),
         ..Cluster::default()

@@ -43,6 +43,9 @@ pub struct CreateTokenArgs {
     /// Unsupported kubeadm flag; fails with a hint to use `muster join-command`
     #[arg(long, hide = true)]
     pub print_join_command: bool,
+    /// Write the token to this new file (mode 0600) instead of printing it
+    #[arg(long, value_name = "FILE")]
+    pub to: Option<std::path::PathBuf>,
 }
 
 /// Arguments of `muster token revoke`.
@@ -54,6 +57,9 @@ pub struct RevokeTokenArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+    /// Succeed if the token does not exist
+    #[arg(long)]
+    pub ignore_not_found: bool,
 }
 
 /// Arguments of `muster token renew`.

@@ -103,6 +103,7 @@ pub(super) fn header(known: &FleetView<'_>) -> String {
         (Contact::Refused(_), _) | (_, None) => String::new(),
         (_, Some(status)) if status.stale => "no quorum: changes are refused".to_owned(),
         (_, Some(Status { leader_id: 0, .. })) => "leader election in progress".to_owned(),
+        (_, Some(status)) if !status.user_clusters.is_empty() => format!("server {} leads", status.leader_id),
         (_, Some(status)) => {
             let is_responding = |server: &&Server| !matches!(server.state(), State::Unreachable | State::Unknown);
             let (answering, all) = (members(status).filter(is_responding).count(), members(status).count());

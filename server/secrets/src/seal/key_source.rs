@@ -1,11 +1,14 @@
-//! Loads a server's seal key from a file, a systemd credential or a passphrase.
+//! Loads a server's seal key from a file, a systemd credential, a command or a passphrase.
 
 use std::fmt;
 use std::fs::{File, Metadata};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::{fs::MetadataExt, process::CommandExt};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process_group};
 use zeroize::Zeroizing;
 
 use super::aead::{self, KEY_BYTES};
@@ -14,6 +17,8 @@ use super::secret::SecretText;
 
 /// Maximum size of a key file or passphrase, in bytes.
 const SOURCE_BYTES_MAX: usize = 4096;
+/// The time after which a key command is killed.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The source of a server's seal key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +33,8 @@ pub enum KeySource {
         /// The credential's name.
         name: String,
     },
+    /// A program and its arguments. It must print 32 bytes or 64 hex digits, and exit with 0.
+    Command(Vec<String>),
     /// A passphrase, from which the key is derived.
     Passphrase(PassphraseSource),
 }
@@ -80,6 +87,11 @@ impl KeySource {
                 let file = File::open(&path).map_err(|error| unreadable(&path, &error))?;
                 key_of(&path, &read_all(file).map_err(|error| unreadable(&path, &error))?)
             }
+            KeySource::Command(command) => {
+                // Errors name only the program, in case a user has put a credential in its arguments.
+                let name = PathBuf::from(format!("seal.command ({})", command.first().map_or("", String::as_str)));
+                key_of(&name, &run(command, COMMAND_TIMEOUT).map_err(|error| unreadable(&name, &error))?)
+            }
             KeySource::Passphrase(source) => source.load(process_env, SealKey::from_passphrase),
         }
     }
@@ -111,6 +123,26 @@ impl PassphraseSource {
         let passphrase = SecretText::from(Zeroizing::new(text.to_owned()));
         to_key(passphrase).map_err(|cause| KeySourceError::Key { what, cause })
     }
+}
+
+/// Runs a key command and returns its standard output. Its standard error goes to this process's.
+fn run(command: &[String], timeout: Duration) -> io::Result<Zeroizing<Vec<u8>>> {
+    let (program, arguments) = command.split_first().ok_or_else(|| io::Error::other("is empty"))?;
+    let mut child =
+        Command::new(program).args(arguments).process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
+    let output = child.stdout.take().ok_or_else(|| io::Error::other("has no standard output"))?;
+    let (reader, deadline) = (std::thread::spawn(|| read_all(output)), Instant::now() + timeout);
+    while Instant::now() < deadline {
+        match child.try_wait()? {
+            Some(status) if !status.success() => return Err(io::Error::other(format!("failed with {status}"))),
+            Some(_) if reader.is_finished() => return reader.join().map_err(|_| io::Error::other("cannot be read"))?,
+            _ => std::thread::sleep(Duration::from_millis(10)),
+        }
+    }
+    // The command may be a script whose child hangs. This fails only if the whole group has exited.
+    let _ = kill_process_group(Pid::from_child(&child), Signal::KILL);
+    child.wait()?;
+    Err(io::Error::other(format!("timed out after {timeout:?}")))
 }
 
 /// Generates a key and writes it to `path` atomically and durably, with mode 0600. Never overwrites

@@ -1,12 +1,16 @@
 //! Lists and filters the events stored in the replicated state.
 
 use muster_proto::admin::v1::{Event, EventList, ListEventsRequest};
-use muster_state::{ClusterId, State, record::Event as Record};
+use muster_state::{
+    ClusterId, State,
+    record::{Event as Record, UserScope},
+};
 use tonic::{Request, Response, Status};
 
 use super::{
     RpcResult,
     call::read_request,
+    confine::scope,
     resolve::{self, NodeSelector},
 };
 use crate::{
@@ -19,12 +23,14 @@ use crate::{
 const PAGE_SIZE: usize = 256;
 
 pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
-    let (filter, mut after) = Filter::parse(server, read_request(request)?)?;
+    let size = request.get_ref().page_size as usize;
+    let (filter, mut after) = Filter::parse(server, request)?;
+    let is_full = |items: &Vec<Event>| size > 0 && items.len() > size;
     let mut items = Vec::new();
     // Without `since`, only the events in the state are returned. With it, older events are also
     // read from the history.
     let first = server.store.read(|state| state.events.front().map_or(u64::MAX, |event| event.sequence));
-    while filter.since_ms > 0 && after + 1 < first {
+    while filter.since_ms > 0 && after.saturating_add(1) < first && !is_full(&items) {
         let mut old = server.history.after(after, PAGE_SIZE).await;
         old.retain(|event| event.sequence < first);
         let Some(last) = old.last() else { break };
@@ -38,8 +44,12 @@ pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -
     loop {
         let page = server.store.read(|state| Page::of(state, &filter, after));
         items.extend(page.events);
-        if page.is_last {
-            return Ok(Response::new(EventList { items }));
+        if is_full(&items) {
+            items.truncate(size);
+            let next_page_token = items[size - 1].sequence.to_string();
+            return Ok(Response::new(EventList { items, next_page_token }));
+        } else if page.is_last {
+            return Ok(Response::new(EventList { items, next_page_token: String::new() }));
         }
         after = page.reached;
     }
@@ -52,24 +62,31 @@ pub(crate) struct Filter {
     node: Option<NodeSelector>,
     server: Option<u64>,
     since_ms: u64,
+    scope: UserScope,
 }
 
 impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
-    pub(crate) fn parse(server: &Server, list_request: ListEventsRequest) -> Result<(Self, u64), Status> {
-        let after = list_request.after;
+    pub(crate) fn parse(server: &Server, request: Request<ListEventsRequest>) -> Result<(Self, u64), Status> {
+        let (scope, list_request) = (scope(server, &request)?, read_request(request)?);
+        let invalid = |_| operation_status(OperationError::invalid("page_token", "is not from this list"));
+        let after = match list_request.page_token.as_str() {
+            "" => list_request.after,
+            token => token.parse().map_err(invalid)?,
+        };
         let filter = server.store.read(|state| Self::of(state, list_request)).map_err(operation_status)?;
-        Ok((filter, after))
+        Ok((Self { scope, ..filter }, after))
     }
 
     fn of(state: &State, list_request: ListEventsRequest) -> Result<Self, OperationError> {
-        let ListEventsRequest { cluster, node, after: _, since, server } = list_request;
+        let ListEventsRequest { cluster, node, since, server, .. } = list_request;
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             node: NodeSelector::parse(state, "node", &node)?,
             server: (server != 0).then_some(server),
             since_ms: wire::time::millis(since),
+            scope: UserScope::default(),
         })
     }
 
@@ -81,7 +98,11 @@ impl Filter {
         };
         let of_cluster = self.cluster.is_none() || self.cluster == event.cluster;
         let of_server = self.server.is_none() || self.server == event.server;
-        of_node && of_cluster && of_server && event.at_ms >= self.since_ms
+        of_node
+            && of_cluster
+            && of_server
+            && event.at_ms >= self.since_ms
+            && self.scope.includes(event.cluster.as_ref())
     }
 }
 

@@ -23,6 +23,7 @@ use tonic::Request;
 use super::{
     RpcResult,
     call::{read_request, role},
+    confine,
     stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::servers::raft_group;
@@ -54,12 +55,13 @@ const SCAN_PAUSE_MAX: Duration = Duration::from_secs(5);
 const REMOVED_MAX: usize = 50_000;
 
 pub(crate) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResult<ResponseStream<WatchResponse>> {
-    let (role, watch_request) = (role(server, &request), read_request(request)?);
+    let (role, within) = (role(server, &request), confine::scope(server, &request)?);
+    let watch_request = read_request(request)?;
     let revision = Revision::parse(&watch_request.revision);
     if revision.is_none() && !watch_request.revision.is_empty() {
         return Err(operation_status(OperationError::invalid("revision", "is not a valid watch revision")));
     }
-    let scope = Scope::parse(server, watch_request, role).map_err(operation_status)?;
+    let scope = Scope::parse(server, watch_request, role, within).map_err(operation_status)?;
     Ok(stream::start(&server.stopping, move |reader| feed(scope, revision, reader)))
 }
 
@@ -69,6 +71,8 @@ async fn feed(
     reader: StreamSender<WatchResponse>,
 ) -> Result<(), StreamClosed> {
     let server = scope.server.clone();
+    // A resumed watch reports the ID of everything that was removed, whichever cluster it belonged to.
+    let revision = revision.filter(|_| !scope.is_limited());
     if revision.is_some() && server.store.journal().since(revision).1.is_none() {
         // The revision may come from a server that is ahead of this one, so try to catch up.
         // Without a quorum, the full list is sent again.
@@ -147,13 +151,13 @@ impl Feed {
             named.extend(changes.iter().flat_map(|change| self.scope.affected_by(change)));
         }
         for key in named {
-            self.sync_object(key, group).await?;
+            Box::pin(self.sync_object(key, group)).await?;
         }
         for kind in self.scope.kinds.clone() {
             let started = Instant::now();
             if self.next_scan.get(&kind).is_none_or(|until| *until <= started) {
                 for id in self.scope.ids(kind, group, is_reset) {
-                    self.sync_object((kind, id), group).await?;
+                    Box::pin(self.sync_object((kind, id), group)).await?;
                 }
                 // The first scan sends everything, so its duration depends on the client and is
                 // ignored.

@@ -6,14 +6,13 @@ use tonic::{Request, Status};
 
 use super::{
     RpcResult,
-    call::read_request,
     events::{Filter, Page},
     stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::context::Server;
 
 pub(crate) fn start(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<ResponseStream<Event>> {
-    let (filter, after) = Filter::parse(server, read_request(request)?)?;
+    let (filter, after) = Filter::parse(server, request)?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, after, reader)))
 }

@@ -37,7 +37,7 @@ mod tests {
     #[test]
     fn every_event_reason_has_protobuf_value() {
         for reason in muster_state::Reason::VARIANTS {
-            assert!(Reason::from_str_name(reason.name()).is_some(), "{reason:?} is missing in admin.proto");
+            assert!(Reason::from_str_name(reason.name()).is_some(), "{reason:?} is missing in fleet.proto");
         }
     }
 }

@@ -6,7 +6,7 @@ mod rollout;
 mod running_cluster_check;
 mod virtual_ip;
 
-use muster_cluster::release::Release;
+use muster_cluster::{configuration::files::STORED_SOURCE, release::Release};
 use muster_kubeadm::{import_compatibility, subnets};
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
@@ -63,6 +63,13 @@ pub(crate) struct ApplyClusterParams {
     pub(crate) tokens: NodeTokens,
     /// Whether to run all checks without changing anything.
     pub(crate) dry_run: bool,
+    /// Whether this is the dry run of a user who may not apply the spec. It then reveals nothing about
+    /// sealed content, and makes no machine do anything.
+    pub(crate) is_preview: bool,
+    /// The clusters that the caller may apply.
+    pub(crate) scope: muster_state::record::UserScope,
+    /// The [`resource_version`] that the cluster must have. Empty accepts any.
+    pub(crate) resource_version: String,
     /// Whether to apply the spec even if doing so would restart components, evict Pods or
     /// invalidate usable enrolment tokens.
     pub(crate) force: bool,
@@ -86,6 +93,11 @@ pub(crate) async fn run(
 ) -> Result<Applied, OperationError> {
     let spec = &mut params.spec;
     let known = server.store.read(|state| state.cluster_named(&spec.name).cloned().map(Box::new));
+    // The caller's cluster may have been deleted since the request was authorised.
+    if !params.scope.includes(known.as_ref().map(|cluster| &cluster.id)) {
+        return Err(OperationError::NotFound(format!("cluster {} no longer exists", spec.name)));
+    }
+    check_resource_version(server, &request, known.as_deref(), &params.resource_version)?;
     let lags = known.as_ref().and_then(|cluster| cluster_version::keep_upgraded_version(cluster, spec));
     match &known {
         Some(cluster) => inherit(spec, cluster),
@@ -100,17 +112,72 @@ pub(crate) async fn run(
     Ok(applied)
 }
 
+/// Returns a value that changes with the cluster's spec, files and manifests.
+pub(crate) fn resource_version(cluster: &Cluster) -> String {
+    format!("{}.{}", cluster.revision, cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision))
+}
+
+fn check_resource_version(
+    server: &Server,
+    request: &Request,
+    cluster: Option<&Cluster>,
+    expected: &str,
+) -> Result<(), OperationError> {
+    let ids = [request.id.clone(), format!("{}/manifests", request.id)];
+    // The first attempt of a retried request has changed the version itself.
+    let is_retry = |state: &State| ids.into_iter().any(|id| state.has_applied(&Request { id, ..request.clone() }));
+    match cluster {
+        _ if expected.is_empty() => Ok(()),
+        Some(cluster) if resource_version(cluster) == expected || server.store.read(is_retry) => Ok(()),
+        Some(Cluster { spec, revision, .. }) => {
+            let changed = Refusal::Changed { kind: "cluster".into(), name: spec.name.clone(), now: *revision };
+            Err(ProposeError::Refused(changed).into())
+        }
+        None => Err(OperationError::NotFound("resource_version is set, but the cluster does not exist".into())),
+    }
+}
+
+/// Plans the generations of a preview as if each stored file were unchanged and each new one empty.
+fn preview_generations(
+    server: &Server,
+    cluster: &Cluster,
+    spec: &ClusterSpec,
+) -> Result<generations::NextGenerations, OperationError> {
+    let new = spec.files.iter().filter(|file| cluster.spec.files.iter().all(|stored| stored.path != file.path));
+    let empty: Contents = new.map(|file| (file.path.clone(), Default::default())).collect();
+    let mut next = generations::next(server, cluster, spec, empty, true)?;
+    let note =
+        "without the role admin, the content of files and manifests is not compared, and the cluster is not inspected";
+    next.notes.push(note.to_owned());
+    Ok(next)
+}
+
 async fn update(
     server: &Server,
     request: Request,
     cluster: &Cluster,
     params: ApplyClusterParams,
 ) -> Result<Applied, OperationError> {
-    let ApplyClusterParams { mut spec, tokens, dry_run, force, already_applied, files, releases, options } = params;
+    let ApplyClusterParams {
+        mut spec,
+        tokens,
+        dry_run,
+        is_preview,
+        force,
+        already_applied,
+        files,
+        releases,
+        options,
+        ..
+    } = params;
     let mut notes = server.store.read(|state| impact::nodes(state, cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     let releases = rollout::take_upgrade(cluster, &mut spec, releases)?;
-    let next = generations::next(server, cluster, &spec, files)?;
+    let next = if is_preview {
+        preview_generations(server, cluster, &spec)
+    } else {
+        generations::next(server, cluster, &spec, files, false)
+    }?;
     let has_generation = !next.generations.is_empty();
     notes.extend(
         server
@@ -124,9 +191,11 @@ async fn update(
     let (id, revision, generations) = (cluster.id.clone(), cluster.revision, next.generations);
     let mut command = Box::new(UpdateCluster { id, revision, spec, tokens, generations, rollout: None });
     server.store.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
-    Box::pin(virtual_ip::check(server, cluster, &command.spec)).await?;
+    if !is_preview {
+        Box::pin(virtual_ip::check(server, cluster, &command.spec)).await?;
+    }
     let start = StartRollout { cluster: cluster.id.clone(), from: String::new(), releases, options };
-    let plan = Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, dry_run)).await?;
+    let plan = Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, (dry_run, is_preview))).await?;
     let starts = plan.as_ref().filter(|plan| !plan.unchanged);
     let changes =
         server.store.read(|state| rollout::changes(state, cluster, &command.spec, &next.changed_files, starts));
@@ -217,6 +286,10 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
     if spec.pools.is_empty() {
         spec.pools.clone_from(&cluster.spec.pools);
     }
+    for file in spec.files.iter_mut().filter(|file| file.source == STORED_SOURCE) {
+        let stored = cluster.spec.files.iter().find(|stored| stored.path == file.path);
+        stored.into_iter().for_each(|stored| file.source.clone_from(&stored.source));
+    }
     // A cluster that was created without a Pod subnet stays without one.
     let known_pods = &cluster.spec.kubernetes.pod_subnet;
     if cluster.origin == Origin::Created && !known_pods.is_empty() {
@@ -261,7 +334,7 @@ async fn create(server: &Server, request: Request, params: ApplyClusterParams) -
     let id = create::run(server, request.clone(), spec, tokens, PkiSource::Generated).await?;
     // The files are sealed with the cluster's ID. No machine can join until they are stored.
     let cluster = server.store.read(|state| state.cluster(&id).cloned()).map_err(ProposeError::Refused)?;
-    let generations = generations::next(server, &cluster, &cluster.spec, files)?.generations;
+    let generations = generations::next(server, &cluster, &cluster.spec, files, false)?.generations;
     if !generations.is_empty() {
         let command = UpdateCluster { generations, ..UpdateCluster::new(cluster.id, cluster.revision, cluster.spec) };
         server.store.propose_for(Request { id: format!("{}/files", request.id), ..request }, command).await?;

@@ -33,7 +33,8 @@ fn spec_round_trips_and_missing_spec_is_rejected() {
     for none in [None, Some(WireSpec::default())] {
         assert!(parse_spec(none).unwrap_err().to_string().starts_with("spec: is required"));
     }
-    let message = parse_spec(Some(WireSpec { json: r#"{"pools":[{"name":"w"}]}"#.into() })).unwrap_err().to_string();
+    let message =
+        parse_spec(Some(serde_json::from_str(r#"{"pools":[{"name":"w"}]}"#).unwrap())).unwrap_err().to_string();
     assert!(message.starts_with("spec.pools[0]: missing field `role`"), "{message}");
 }
 
@@ -89,10 +90,8 @@ fn done(kind: muster_state::record::JobKind) -> muster_state::record::Job {
 }
 
 #[test]
-fn kubeadm_cluster_configuration_and_feature_gates_are_rejected_unless_they_are_maps() {
-    for fields in [serde_json::json!("text"), serde_json::json!({ "featureGates": [] })] {
-        let mut spec = muster_state::testing::mk_spec();
-        spec.kubeadm.cluster = fields;
-        assert!(parse_spec(Some((&spec).into())).unwrap_err().to_string().starts_with("spec.kubeadm.cluster"));
-    }
+fn feature_gates_are_rejected_unless_they_are_a_map() {
+    let mut spec = muster_state::testing::mk_spec();
+    spec.kubeadm.cluster = serde_json::json!({ "featureGates": [] });
+    assert!(parse_spec(Some((&spec).into())).unwrap_err().to_string().starts_with("spec.kubeadm.cluster"));
 }

@@ -1,24 +1,27 @@
 //! RPCs for enrolment and bootstrap tokens, and for plain `kubeadm join` commands.
 
 use muster_proto::admin::v1::{
-    CreateJoinCommandRequest, CreateTokenRequest, JoinCommand, ListTokensRequest, RenewTokenRequest,
+    CreateJoinCommandRequest, CreateTokenRequest, GeneratedToken, JoinCommand, ListTokensRequest, RenewTokenRequest,
     RevokeTokenRequest, Token, TokenList,
 };
 use muster_state::{
     ClusterId, State, TokenId,
     command::{RenewEnrolmentToken, RevokeToken},
-    record::Role,
+    record::{Role, UserScope},
 };
-use tonic::{Request, Response};
+use muster_trust::{TOKEN_ID_LENGTH, TOKEN_PREFIX, TOKEN_SECRET_LENGTH, token_key_sha256};
+use tonic::{Code, Request, Response};
 
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
+    confine::scope,
+    page::page,
     resolve,
 };
 use crate::{
     api::{
-        status::{operation_status, propose_status},
+        status::{operation_status, propose_status, with_reason},
         wire::time::timestamp,
     },
     clusters::wire::parse_node_name,
@@ -42,21 +45,55 @@ pub(crate) async fn create(server: &Server, request: Request<CreateTokenRequest>
     Ok(Response::new(view(server, &id)))
 }
 
-pub(crate) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
-    let ListTokensRequest { cluster } = read_request(request)?;
-    let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(operation_status)?;
-    let ids = server.store.read(|state| ids(state, cluster.as_ref()));
-    Ok(Response::new(TokenList { items: ids.iter().filter_map(|id| find(server, id)).collect() }))
+/// Creates an enrolment token for a client that does not derive the token's key itself.
+pub(crate) async fn generate(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<GeneratedToken> {
+    let (request, body) = read_mutation(server, request)?;
+    if !body.id.is_empty() || !body.key_sha256.is_empty() {
+        return Err(operation_status(OperationError::invalid(
+            "id",
+            "must be empty, like key_sha256; or call CreateToken",
+        )));
+    }
+    let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
+    let id = random_text::<TOKEN_ID_LENGTH>().map_err(operation_status)?;
+    let secret = format!("{TOKEN_PREFIX}{id}-{}", random_text::<TOKEN_SECRET_LENGTH>().map_err(operation_status)?);
+    let body = CreateTokenRequest { id, key_sha256: token_key_sha256(&secret).to_vec(), ..body };
+    let command = token::parse_create(body, cluster).map_err(operation_status)?;
+    let id = command.id.clone();
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    // A retry gets the reply of the first attempt, which created another token.
+    let token = find(server, &id).ok_or_else(|| {
+        let why = "this request has already created a token, whose secret is not stored; use a new request_id";
+        with_reason(Code::AlreadyExists, why.to_owned(), "Exists")
+    })?;
+    Ok(Response::new(GeneratedToken { token: Some(token), secret }))
 }
 
-/// Returns the ids of a cluster's tokens, or of all tokens if `cluster` is `None`.
-pub(crate) fn ids(state: &State, cluster: Option<&ClusterId>) -> Vec<TokenId> {
-    let of_cluster = |id: &ClusterId| cluster.is_none_or(|cluster| cluster == id);
+/// Returns `N` characters of a token, with 5 random bits each.
+fn random_text<const N: usize>() -> Result<String, OperationError> {
+    const ALPHABET: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyz234567";
+    let mut bytes = zeroize::Zeroizing::new([0; N]);
+    aws_lc_rs::rand::fill(bytes.as_mut_slice()).map_err(|_| anyhow::anyhow!("the random number generator failed"))?;
+    Ok(bytes.iter().map(|byte| char::from(ALPHABET[usize::from(byte % 32)])).collect())
+}
+
+pub(crate) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
+    let scope = scope(server, &request)?;
+    let ListTokensRequest { cluster, page_size, page_token } = read_request(request)?;
+    let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(operation_status)?;
+    let ids = server.store.read(|state| ids(state, cluster.as_ref(), &scope));
+    let (items, next_page_token) = page(ids, (page_size, &page_token), TokenId::to_string, |id| find(server, id));
+    Ok(Response::new(TokenList { items, next_page_token }))
+}
+
+/// Returns the ids of a cluster's tokens, or of all tokens in `scope` if `cluster` is `None`.
+pub(crate) fn ids(state: &State, cluster: Option<&ClusterId>, scope: &UserScope) -> Vec<TokenId> {
+    let of_cluster = |id: &ClusterId| cluster.is_none_or(|cluster| cluster == id) && scope.includes(Some(id));
     let enrolment = state.enrolment_tokens.values().filter(|token| of_cluster(&token.cluster));
     let bootstrap = state.bootstrap_tokens.values().filter(|token| of_cluster(&token.cluster));
     let tokens = enrolment.map(|token| &token.id).chain(bootstrap.map(|token| &token.id));
     // Server tokens do not belong to a cluster.
-    let servers = state.server_tokens.keys().filter(|_| cluster.is_none());
+    let servers = state.server_tokens.keys().filter(|_| cluster.is_none() && scope.is_fleet());
     tokens.chain(servers).cloned().collect()
 }
 

@@ -12,6 +12,7 @@ use super::render_node;
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, workers_only},
+    confine::confine,
     resolve,
 };
 use crate::{
@@ -36,7 +37,7 @@ const REFUSALS: [Code; 7] = [
 
 pub(crate) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
-    let (request, body) = read_mutation(server, request)?;
+    let (request, body) = read_mutation(server, confine(server, request)?)?;
     let command = server.store.read(|state| parse(state, body)).map_err(operation_status)?;
     let (id, key) = (command.node.clone(), command.key);
     server.store.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;

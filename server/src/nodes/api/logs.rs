@@ -35,9 +35,14 @@ const SERVER_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const LINE_BUFFER_SIZE: usize = 64;
 
 pub(crate) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<ResponseStream<LogLine>> {
+    let scope = crate::api::admin::confine::scope(server, &request)?;
     let FollowLogsRequest { node, no_follow } = read_request(request)?;
-    let id = server.store.read(|state| resolve::node(state, "node", &node).map(|node| node.id.clone()));
-    let id = id.map_err(operation_status)?;
+    let found = server
+        .store
+        .read(|state| resolve::node(state, "node", &node).map(|it| (it.id.clone(), it.placement().is_none())));
+    let (id, is_pending) = found.map_err(operation_status)?;
+    // A pending machine may be approved into a cluster that the caller cannot read.
+    let no_follow = no_follow || (is_pending && !scope.is_fleet());
     let (store, sessions, client) = (server.store.clone(), server.sessions.clone(), server.peers.clone());
     let sources = move || log_sources(&store, &sessions, &client);
     Ok(stream::start(&server.stopping, move |reader| feed(sources, id, !no_follow, reader)))

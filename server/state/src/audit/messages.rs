@@ -30,6 +30,11 @@ messages! {
     snapshot_with_keys(number, cluster) = "etcd snapshot {number} and the keys of cluster {cluster}";
     server(server) = "server {server}";
     user_with_role(name, role, key) = "user {name} ({role}) with key {key}";
+    limited_to(user, clusters) = "{user}, limited to the clusters {clusters}";
+    with_changes(cluster, changes) = "{cluster}: {changes}";
+    changed_field(path, old, new) = "{path}: {old} → {new}";
+    reordered_field(path) = "{path}: order changed";
+    new_file_content(path) = "spec.files[{path}]: new content";
     user(name) = "user {name}";
     server_token(id) = "server token {id}";
     server_with_key(server, key) = "server {server} with key {key}";

@@ -72,7 +72,8 @@ impl State {
         self.find_removed(key, &Facts::default()).find(is_it).map(|(id, removed)| (id.clone(), removed.removed_ms))
     }
 
-    fn find_removed(&self, key: &Digest, facts: &Facts) -> impl Iterator<Item = (&NodeId, &RemovedNode)> {
+    /// Returns the records of removed machines that had this key or these hardware identifiers.
+    pub fn find_removed(&self, key: &Digest, facts: &Facts) -> impl Iterator<Item = (&NodeId, &RemovedNode)> {
         let like = self.index.removed_like(key, facts).filter_map(|id| self.removed_nodes.get_key_value(id));
         like.filter(|(_, removed)| removed.keys.contains(key) || !are_two_machines(&removed.hardware, facts))
     }

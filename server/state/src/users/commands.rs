@@ -11,7 +11,7 @@ use crate::{
     command::RevokeToken,
     limits,
     message::{Message, msg},
-    record::{HOST_USER_PREFIX, User, UserRole, host_user},
+    record::{HOST_USER_PREFIX, User, UserRole, UserScope, host_user},
     state::{Change, Context},
 };
 
@@ -29,11 +29,28 @@ pub struct AddUser {
     /// The ID of the server whose host's root account is being registered, or `None` for an
     /// ordinary user. The account is named `server-<number>` and replaces any user of that name.
     pub server: Option<u64>,
+    /// The clusters that the role is limited to.
+    #[serde(default, skip_serializing_if = "UserScope::is_fleet")]
+    pub scope: UserScope,
+    /// When the user's access ends, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_ms: Option<u64>,
 }
 
 impl AddUser {
+    /// Creates the command for an ordinary user of the whole fleet, whose access does not expire.
+    pub fn new(name: String, key: Digest, role: UserRole) -> Self {
+        Self { name, key, role, server: None, scope: UserScope::default(), expires_ms: None }
+    }
+
+    /// Describes the user for the audit log.
+    pub(crate) fn describe(&self, state: &State) -> Message {
+        let user = msg::user_with_role(&self.name, &self.role, &self.key);
+        if self.scope.is_fleet() { user } else { msg::limited_to(&user, &Message::list(self.scope.names(state))) }
+    }
+
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { name, key, role, server } = self;
+        let Self { name, key, role, server, scope, expires_ms } = self;
         check_user_name(&name).map_err(|_| Refusal::invalid("name", msg::invalid_user_name(&name)))?;
         match server {
             Some(server) if name != host_user(server) => {
@@ -44,7 +61,8 @@ impl AddUser {
             }
             _ => {}
         }
-        if state.role_of_user(&name, &key) == Some(role) {
+        let has_limits = |user: &User| user.scope == scope && user.expires_ms == expires_ms;
+        if state.role_of_user(&name, &key) == Some(role) && state.users.get(&name).is_some_and(has_limits) {
             return Ok(());
         }
         if let Some((other, _)) = state.users.iter().find(|(_, user)| user.key == key) {
@@ -61,7 +79,9 @@ impl AddUser {
         // Keep the user's `made` record across key changes: a server host's user gets a new key at
         // each boot.
         let made = state.users.remove(&name).map(|before| before.made).unwrap_or_default();
-        state.users.insert(name, User { key, role, added_ms: context.now_ms, revoked_ms: None, made });
+        state
+            .users
+            .insert(name, User { key, role, scope, expires_ms, added_ms: context.now_ms, revoked_ms: None, made });
         state.event(false, Reason::UserAdded, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())
@@ -198,13 +218,19 @@ impl RevokeUser {
 }
 
 impl State {
-    /// Checks whether the named user is the only remaining administrator.
+    /// Checks whether the named user is the only remaining administrator of the whole fleet whose access
+    /// does not expire.
     pub fn is_last_administrator(&self, name: &str) -> bool {
         self.are_last_administrators(|other| other == name)
     }
 
     fn are_last_administrators(&self, goes: impl Fn(&str) -> bool) -> bool {
-        let administers = |user: &User| user.role == UserRole::Admin && user.revoked_ms.is_none();
+        let administers = |user: &User| {
+            user.role == UserRole::Admin
+                && user.scope.is_fleet()
+                && user.expires_ms.is_none()
+                && user.revoked_ms.is_none()
+        };
         let mut all = self.users.iter().filter(|(_, user)| administers(user)).peekable();
         all.peek().is_some() && all.all(|(name, _)| goes(name))
     }

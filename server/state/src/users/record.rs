@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterId, Digest, State, TokenId};
+use crate::{
+    ClusterId, Digest, State, TokenId,
+    record::{ApprovalStatus, Node},
+};
 
 /// A user's role. Each role includes the permissions of the roles before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -17,6 +20,35 @@ pub enum UserRole {
     Admin,
 }
 
+/// The clusters that a user's role is limited to. The empty set stands for the whole fleet. A deleted
+/// cluster stays in the set, so its users gain nothing, not even a new cluster of the same name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct UserScope(pub BTreeSet<ClusterId>);
+
+impl UserScope {
+    /// Checks whether the scope is the whole fleet.
+    pub fn is_fleet(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Checks whether the scope includes `cluster`. `None` stands for what belongs to no cluster.
+    pub fn includes(&self, cluster: Option<&ClusterId>) -> bool {
+        self.is_fleet() || cluster.is_some_and(|id| self.0.contains(id))
+    }
+
+    /// Checks whether the scope includes a node or a pending machine.
+    pub fn includes_node(&self, state: &State, node: &Node) -> bool {
+        self.is_fleet() || self.includes(state.owner_of(node))
+    }
+
+    /// Returns the names of the clusters, or the ID of one that was deleted.
+    pub fn names(&self, state: &State) -> Vec<String> {
+        let name = |id| state.clusters.get(id).map_or_else(|| ToString::to_string(id), |it| it.spec.name.clone());
+        self.0.iter().map(name).collect()
+    }
+}
+
 /// A user account for a person or a pipeline, identified by name and key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -25,6 +57,12 @@ pub struct User {
     pub key: Digest,
     /// The user's role.
     pub role: UserRole,
+    /// The clusters that the role is limited to.
+    #[serde(default, skip_serializing_if = "UserScope::is_fleet")]
+    pub scope: UserScope,
+    /// When the user's last certificate expires, in Unix milliseconds. `None` if renewals extend it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_ms: Option<u64>,
     /// When the user was added, in Unix milliseconds.
     pub added_ms: u64,
     /// When the user was revoked, in Unix milliseconds.
@@ -69,6 +107,31 @@ pub fn host_user(server: u64) -> String {
 }
 
 impl State {
+    /// Returns the scope of a user whom the caller has authenticated.
+    pub fn scope_of_user(&self, name: &str) -> UserScope {
+        self.users.get(name).map(|user| user.scope.clone()).unwrap_or_default()
+    }
+
+    /// Returns the cluster that a machine belongs to. A pending machine belongs to the cluster whose
+    /// token it presented. A selector does not count, because a cluster's administrator can write one
+    /// that matches any machine.
+    pub fn owner_of<'a>(&'a self, node: &'a Node) -> Option<&'a ClusterId> {
+        match &node.approval_status {
+            ApprovalStatus::Admitted(placement) => Some(&placement.cluster),
+            ApprovalStatus::Pending { .. } | ApprovalStatus::Denied(_) => {
+                // The ID of a forgotten token can be reused in another cluster.
+                let token = self.enrolment_tokens.get(node.enrolment_token.as_ref()?)?;
+                token.used_by.contains(&node.id).then_some(&token.cluster)
+            }
+        }
+    }
+
+    /// Returns the nodes that an approval of `machine` with `replace` would remove because they have
+    /// its hardware identifiers.
+    pub fn nodes_with_hardware_of(&self, machine: &Node) -> impl Iterator<Item = &Node> {
+        self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node)
+    }
+
     /// Returns the role of the user with this name and key, or `None` if the user is unknown, has
     /// another key or is revoked.
     pub fn role_of_user(&self, name: &str, key: &Digest) -> Option<UserRole> {

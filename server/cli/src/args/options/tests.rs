@@ -48,7 +48,8 @@ fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
 
 #[test]
 fn offline_commands_reject_client_options() {
-    let without_config = "cluster import, completion, help, manual, pin, demo, server init";
+    let without_config =
+        "cluster import, cluster schema, cluster validate, completion, help, manual, pin, demo, server init";
     let without_context = format!(
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
          storage force-new-cluster"
@@ -66,9 +67,9 @@ fn commands_reject_unsupported_output_options() {
     let without_console = "manual, demo, serve, server init, server join, storage force-new-cluster";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
-    let text = format!("{without_console}, backup key, completion, dashboard, help, restore");
-    check("--output json", false, &format!("{text}, cluster import, cluster rbac"));
-    check("--output yaml", false, &format!("{text}, audit export"));
+    let text = without_console.replace(" server join,", "") + ", backup key, completion, dashboard, help, restore";
+    check("--output json", false, &format!("{text}, cluster export, cluster import, cluster rbac"));
+    check("--output yaml", false, &format!("{text}, audit export, cluster schema, server join"));
     let tables = "cluster list, cluster snapshot list, cluster snapshot take, events, get, job cancel, job list, \
         job submit, logs, node list, lock list, server list, token list";
     check("--output wide", true, tables);

@@ -7,8 +7,7 @@ pub(crate) async fn mk_session(world: World) -> (Session, Fake) {
     let fake = Fake::new(world);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let service = AdminServiceServer::new(fake.clone());
-    let server = tonic::transport::Server::builder().add_service(service);
+    let server = tonic::transport::Server::builder().add_routes(routes(fake.clone(), usize::MAX, usize::MAX));
     tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
     let uri = format!("http://{address}/").parse().unwrap();
     (Session::new(vec![uri], None, None), fake)

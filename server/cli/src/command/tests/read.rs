@@ -279,7 +279,7 @@ async fn events_are_filtered_by_node_and_time() {
 async fn event_is_still_printed_if_the_client_does_not_know_its_reason_code() {
     let events = vec![Event { reason: 9_999, message: "news".into(), ..Event::default() }];
     let result = run("events -o json", World { events, ..mk_world() }).await;
-    assert!(result.out.contains("news") && !result.out.contains("reason"), "{:?} {}", result.outcome, result.out);
+    assert!(result.out.contains("news") && result.out.contains("Unspecified"), "{:?} {}", result.outcome, result.out);
 }
 
 #[tokio::test]

@@ -151,3 +151,11 @@ fn existing_key_file_is_never_overwritten() {
     let nowhere = directory.path().join("gone/seal.key");
     assert!(matches!(create_key_file(&nowhere), Err(KeySourceError::Unwritable { .. })));
 }
+
+#[test]
+fn key_command_must_succeed_in_time() {
+    let run = |script: &str, ms| super::run(&["sh", "-c", script].map(str::to_owned), super::Duration::from_millis(ms));
+    assert_eq!(run("printf key", 60_000).unwrap().as_slice(), b"key");
+    assert_eq!(run("printf key; exit 3", 60_000).unwrap_err().to_string(), "failed with exit status: 3");
+    assert_eq!(run("exec sleep 60", 50).unwrap_err().to_string(), "timed out after 50ms");
+}

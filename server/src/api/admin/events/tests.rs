@@ -58,7 +58,14 @@ fn events_are_filtered_by_cluster_node_and_time() {
     control_plane(&mut state, A, "cp-1");
     let filter = |cluster: &str, node: &str, since_ms: u64| {
         let since = wire::time::timestamp(since_ms);
-        let list_request = ListEventsRequest { cluster: cluster.into(), node: node.into(), after: 0, since, server: 0 };
+        let list_request = ListEventsRequest {
+            cluster: cluster.into(),
+            node: node.into(),
+            after: 0,
+            since,
+            server: 0,
+            ..Default::default()
+        };
         Filter::of(&state, list_request).unwrap()
     };
     let events = |filter: &Filter| Page::of(&state, filter, 0).events;

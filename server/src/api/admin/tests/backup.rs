@@ -1,12 +1,13 @@
 //! Tests of backup contents, encryption and auditing.
 
+use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{ListEventsRequest, TakeBackupRequest, backup_part::Part};
 use muster_secrets::backup::{BackupFile, BackupKey, Contents, ExpectedSigner};
 use muster_secrets::seal::Sealer;
 use muster_state::SecretName;
 
 use super::harness::{AdminHarness, apply, next, reason_code, spec};
-use crate::{api::admin::AdminService as _, context::sealed_secret::Secret};
+use crate::context::sealed_secret::Secret;
 
 fn mk_request(id: &str, key: &BackupKey) -> TakeBackupRequest {
     TakeBackupRequest { request_id: id.into(), recipient: key.recipient().unwrap().to_string(), with_snapshots: true }

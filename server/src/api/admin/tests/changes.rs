@@ -1,10 +1,11 @@
 //! Tests of mutating RPCs: idempotency, error reasons and dry runs.
 
 use muster_cluster::ClusterSpec;
+use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{
     CreateClusterRequest, CreateJoinCommandRequest, CreateTokenRequest, GetStatusRequest, ImportClusterRequest,
     ListClustersRequest, ListLocksRequest, ListNodesRequest, ListTokensRequest, Node, PkiFile, RenewTokenRequest,
-    RevokeTokenRequest, admin_service_server::AdminService as _,
+    RevokeTokenRequest,
 };
 use muster_state::testing::key_of;
 use tonic::{Code, Request};
@@ -73,7 +74,7 @@ async fn request_id_can_be_reused_only_for_an_identical_request() {
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().starts_with("request_id: is required"), "{refused}");
     let list = async |cluster: &str| {
-        let body = ListClustersRequest { cluster: cluster.into() };
+        let body = ListClustersRequest { cluster: cluster.into(), ..Default::default() };
         served.admin.list_clusters(served.request(body)).await.unwrap().into_inner().items
     };
     assert_eq!(list("").await.len(), 1);
@@ -176,7 +177,7 @@ async fn tokens_are_created_listed_renewed_and_revoked() {
     let created = served.admin.create_token(served.request(body)).await.unwrap().into_inner();
     assert_eq!((created.state().as_str_name(), created.uses, created.role.as_str()), ("Live", 1, "worker"));
     let list = async || {
-        let body = ListTokensRequest { cluster: "prod".into() };
+        let body = ListTokensRequest { cluster: "prod".into(), ..Default::default() };
         served.admin.list_tokens(served.request(body)).await.unwrap().into_inner().items
     };
     let kinds: Vec<String> = list().await.into_iter().map(|token| token.kind).collect();

@@ -1,6 +1,7 @@
 //! Tests of deleting a cluster and reusing its name.
 
-use muster_proto::admin::v1::{DeleteClusterRequest, ListNodesRequest, admin_service_server::AdminService as _};
+use muster_proto::admin::services::*;
+use muster_proto::admin::v1::{DeleteClusterRequest, ListNodesRequest};
 use tonic::Code;
 
 use super::harness::{AdminHarness, apply, reason_code, spec};

@@ -1,8 +1,7 @@
 //! Tests of removing a member from a cluster's etcd.
 
-use muster_proto::admin::v1::{
-    Cluster, ListEventsRequest, RemoveEtcdMemberRequest, admin_service_server::AdminService as _,
-};
+use muster_proto::admin::services::*;
+use muster_proto::admin::v1::{Cluster, ListEventsRequest, RemoveEtcdMemberRequest};
 use muster_state::{
     ClusterId,
     command::{EtcdObserved, ObserveEtcd},

@@ -3,10 +3,8 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use muster_consensus::{Consensus, NoPeers};
-use muster_proto::admin::v1::{
-    ApplyClusterRequest, ApproveNodeRequest, ListNodesRequest, Node, NodeRequest,
-    admin_service_server::AdminService as _,
-};
+use muster_proto::admin::services::*;
+use muster_proto::admin::v1::{ApplyClusterRequest, ApproveNodeRequest, ListNodesRequest, Node, NodeRequest};
 use muster_secrets::pki::LeafParams;
 use muster_state::testing::{mk_enrol, mk_hello, mk_spec};
 use muster_state::{
@@ -54,7 +52,7 @@ impl AdminHarness {
         let identity = server.keys().unwrap().pki.issue(&LeafParams::user("first"), now_ms()).unwrap();
         let user = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let (key, role) = (Digest(*user.spki_fingerprint.as_bytes()), UserRole::Admin);
-        server.store.propose(AddUser { name: "first".into(), key, role, server: None }).await.unwrap();
+        server.store.propose(AddUser::new("first".into(), key, role)).await.unwrap();
         Self { admin: Admin { server }, test_server, user }
     }
 
@@ -98,7 +96,7 @@ impl AdminHarness {
         let identity = self.server().keys().unwrap().pki.issue(&LeafParams::user("ann"), now_ms()).unwrap();
         let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let key = Digest(*ann.spki_fingerprint.as_bytes());
-        self.server().store.propose(AddUser { name: "ann".into(), key, role, server: None }).await.unwrap();
+        self.server().store.propose(AddUser::new("ann".into(), key, role)).await.unwrap();
         let mut request = Request::new(body);
         request.extensions_mut().insert(Connection::new(SocketAddr::from(([192, 0, 2, 9], 40_001)), Some(ann)));
         request

@@ -1,8 +1,7 @@
 //! Tests of the restrictions on non-administrator roles.
 
-use muster_proto::admin::v1::{
-    IssueClusterCertificateRequest, RenewUserRequest, admin_service_server::AdminService as _,
-};
+use muster_proto::admin::services::*;
+use muster_proto::admin::v1::{IssueClusterCertificateRequest, RenewUserRequest};
 use muster_state::record::UserRole;
 use tonic::{Code, Request};
 

@@ -53,7 +53,7 @@ fn objects_rendered_for_api_responses_contain_no_secrets() {
     for event in &state.events {
         output.extend(all_encodings(&wire::event::render(&state, event)));
     }
-    output.extend(all_encodings(&fleet::api::from_state(&state, NOW_MS, "")));
+    output.extend(all_encodings(&fleet::api::from_state(&state, NOW_MS, "", &Default::default())));
     assert!(output.len() > 10_000, "too little output to check: {}", output.len());
     assert_eq!(canaries_in(&output), Vec::<&str>::new());
 }

@@ -1,9 +1,9 @@
 //! Tests of the RPCs that manage Muster's own servers.
 
+use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{
     ApproveServerRequest, CreateServerTokenRequest, ListServersRequest, ListTokensRequest, RemoveServerRequest,
     RevokeTokenRequest, ServerList, ServerRequest, TakeRaftSnapshotRequest, TransferLeaderRequest,
-    admin_service_server::AdminService as _,
 };
 use muster_state::{
     Bytes, Digest, TokenId,

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{
     CreateServerTokenRequest, DeleteClusterRequest, Kind, ListNodesRequest, Node, RevokeTokenRequest, WatchRequest,
-    WatchResponse, admin_service_server::AdminService as _, put::Item, token, watch_response::Change,
+    WatchResponse, put::Item, token, watch_response::Change,
 };
 use muster_proto::enrolment::v1::Phase;
 use muster_state::command::{DenyNode, RecordDisconnection};

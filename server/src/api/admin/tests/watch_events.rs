@@ -1,8 +1,7 @@
 //! Tests of the event and log streams: ordering, resumption and termination.
 
-use muster_proto::admin::v1::{
-    Event, FollowLogsRequest, ListEventsRequest, WatchRequest, admin_service_server::AdminService as _,
-};
+use muster_proto::admin::services::*;
+use muster_proto::admin::v1::{Event, FollowLogsRequest, ListEventsRequest, WatchRequest};
 use muster_state::command::{LockNode, UnlockNode};
 use tokio::task::JoinSet;
 use tonic::Code;

@@ -4,7 +4,10 @@
 use std::collections::BTreeSet;
 
 use muster_proto::admin::v1::{Kind, ListNodesRequest, Server as ServerView, WatchRequest, put::Item};
-use muster_state::{Change, ClusterId, State, record::UserRole};
+use muster_state::{
+    Change, ClusterId, State,
+    record::{UserRole, UserScope},
+};
 use sha2::{Digest as _, Sha256};
 
 use super::super::resolve;
@@ -29,22 +32,30 @@ pub(super) struct Scope {
     cluster: Option<(ClusterId, String)>,
     nodes: nodes::api::Filter,
     role: UserRole,
+    /// The clusters that the caller is limited to.
+    within: UserScope,
 }
 
 impl Scope {
-    pub(super) fn parse(server: &Server, request: WatchRequest, role: UserRole) -> Result<Self, OperationError> {
+    pub(super) fn parse(
+        server: &Server,
+        request: WatchRequest,
+        role: UserRole,
+        within: UserScope,
+    ) -> Result<Self, OperationError> {
         let mut kinds: BTreeSet<Kind> = (1..).map_while(|number| Kind::try_from(number).ok()).collect();
         if let Some(other) = request.kinds.iter().find(|one| !kinds.iter().any(|kind| **one == i32::from(*kind))) {
             return Err(OperationError::invalid("kinds", format!("this server can't watch kind {other}")));
         }
         kinds.retain(|kind| request.kinds.is_empty() || request.kinds.contains(&(*kind).into()));
+        kinds.retain(|kind| within.is_fleet() || !matches!(kind, Kind::Server | Kind::User));
         server.store.read(|state| {
             let cluster = (!request.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &request.cluster));
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
             let nodes = request.nodes.unwrap_or_default();
             let nodes = if cluster.is_some() { ListNodesRequest { cluster: request.cluster, ..nodes } } else { nodes };
-            let nodes = nodes::api::Filter::of(state, nodes, role < UserRole::Admin)?;
-            Ok(Self { server: server.clone(), kinds, cluster, nodes, role })
+            let nodes = nodes::api::Filter::of(state, nodes, role < UserRole::Admin)?.within(within.clone());
+            Ok(Self { server: server.clone(), kinds, cluster, nodes, role, within })
         })
     }
 
@@ -64,8 +75,13 @@ impl Scope {
         named
     }
 
+    /// Checks whether the caller is limited to some clusters.
+    pub(super) fn is_limited(&self) -> bool {
+        !self.within.is_fleet()
+    }
+
     fn includes_cluster(&self, id: &ClusterId) -> bool {
-        self.cluster.as_ref().is_none_or(|(only, _)| only == id)
+        self.cluster.as_ref().is_none_or(|(only, _)| only == id) && self.within.includes(Some(id))
     }
 
     /// Returns the ids of the objects of `kind` that a watch must poll for changes. If `all` is
@@ -79,7 +95,7 @@ impl Scope {
                     to_strings(nodes.map(|node| &node.id))
                 }
                 Kind::Cluster => to_strings(clusters),
-                Kind::Token => to_strings(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id))),
+                Kind::Token => to_strings(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id), &self.within)),
                 Kind::Lock => clusters.flat_map(locks).collect(),
                 Kind::Server => to_strings(state.servers.keys().chain(seen.members.keys())),
                 Kind::User => to_strings(state.users.keys()),
@@ -106,10 +122,12 @@ impl Scope {
                 let present = store.read(|state| servers::wire::items(state, seen, ServerSelection::Present));
                 present.into_iter().find(|server| server.id == id).map(Item::Server)
             }
-            Kind::User => store.read(|state| Some(Item::User(users::api::render_user(id, state.users.get(id)?)))),
+            Kind::User => {
+                store.read(|state| Some(Item::User(users::api::render_user(state, id, state.users.get(id)?))))
+            }
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
-                fleet::api::render(server, (seen, *stale), cluster, self.role).ok().map(Item::Status)
+                fleet::api::render(server, (seen, *stale), cluster, (self.role, &self.within)).ok().map(Item::Status)
             }
             Kind::Unspecified => None,
         }

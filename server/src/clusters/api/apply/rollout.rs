@@ -15,7 +15,7 @@ use muster_state::{
 use crate::{
     clusters::spec,
     context::{OperationError, Server},
-    maintenance::{api, cluster_version, kubernetes::encryption},
+    maintenance::{api, cluster_version, kubernetes::encryption, rollout_plan},
     store::ProposeError,
 };
 
@@ -56,7 +56,7 @@ pub(super) fn take_upgrade(
 
 /// Plans the rollout that applies the cluster update `command` to the nodes, and adds it to
 /// `command`. Returns `None` if no rollout is needed. `removed_keys` are the encryption keys that
-/// the update removes.
+/// the update removes. With `is_preview`, neither the cluster nor its machines are contacted.
 ///
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`] if something blocks the rollout, unless
@@ -66,7 +66,7 @@ pub(super) async fn plan(
     command: &mut UpdateCluster,
     mut start: StartRollout,
     removed_keys: &[Key],
-    dry_run: bool,
+    (dry_run, is_preview): (bool, bool),
 ) -> Result<Option<WirePlan>, OperationError> {
     let cluster = Box::new(server.store.read(|state| command.preview(state)).map_err(ProposeError::Refused)?);
     if !cluster.initialised {
@@ -74,10 +74,17 @@ pub(super) async fn plan(
     }
     let is_running = start.is_running(&cluster);
     let unused = match removed_keys {
-        [] => Ok(()),
+        keys if keys.is_empty() || is_preview => Ok(()),
         keys => Box::pin(encryption::check_unused(server, &cluster, keys)).await,
     };
-    let mut plan = Box::pin(api::inspect_and_plan(server, cluster, &start)).await;
+    let mut plan = if is_preview {
+        let now_ms = server.store.now_ms();
+        let mut plan = server.store.read(|state| rollout_plan::plan(state, &cluster, &start, now_ms));
+        plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
+        plan
+    } else {
+        Box::pin(api::inspect_and_plan(server, cluster, &start)).await
+    };
     plan.blockers.extend(unused.err());
     if !dry_run && !plan.blockers.is_empty() {
         return Err(OperationError::FailedPrecondition(plan.blockers.join("; ")));

@@ -12,6 +12,9 @@ use crate::{
     state::Context,
 };
 
+/// The maximum length of one changed field in an audit record, in bytes.
+const AUDITED_CHANGE_BYTES_MAX: usize = 200;
+
 /// Updates a cluster's spec, and replies with its revision. Revokes the enrolment tokens of nodes
 /// that were removed from the spec. Nodes that failed preflight checks are evaluated again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +37,26 @@ pub struct UpdateCluster {
 }
 
 impl UpdateCluster {
+    /// Describes the update of the cluster `name` for the audit log. Of a sealed file, it gives only
+    /// the path.
+    pub(crate) fn describe(&self, state: &State, name: &str) -> crate::Message {
+        let target = match &self.rollout {
+            Some(rollout) => msg::upgrade_target(&name, &rollout.describe()),
+            None => msg::cluster(&name),
+        };
+        let Some(cluster) = state.clusters.get(&self.id) else { return target };
+        let stored = &cluster.configuration.desired().settings.files;
+        let files = self.generations.last().into_iter().flat_map(|generation| &generation.settings.files);
+        let files = files.filter(|new| !stored.iter().any(|old| old.path == new.path && old.revision == new.revision));
+        let clip = |text: &str| crate::limits::clip_to(text, AUDITED_CHANGE_BYTES_MAX);
+        let fields = cluster.spec.changed_fields(&self.spec).into_iter().map(|(path, values)| match values {
+            Some((old, new)) => msg::changed_field(&clip(&path), &clip(&old), &clip(&new)),
+            None => msg::reordered_field(&clip(&path)),
+        });
+        let changes: Vec<_> = files.map(|file| msg::new_file_content(&file.path)).chain(fields).collect();
+        if changes.is_empty() { target } else { msg::with_changes(&target, &crate::Message::list(changes)) }
+    }
+
     /// Creates an update that changes only the spec.
     #[must_use]
     pub fn new(id: ClusterId, revision: u64, spec: ClusterSpec) -> Self {

@@ -50,6 +50,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("RenewUser", plain(RenewUser { name: "ann".into(), key: digest(4) })),
         ("RevokeUser", plain(RevokeUser { name: "ann".into(), with_all_but: None })),
         ("RevokeUser-with-all", plain(RevokeUser { name: "ann".into(), with_all_but: Some("bob".into()) })),
-        ("AddUser", plain(AddUser { name: "ann".into(), key: digest(4), role: UserRole::Approver, server: None })),
+        ("AddUser", plain(AddUser::new("ann".into(), digest(4), UserRole::Approver))),
     ]
 }

@@ -311,16 +311,18 @@ fn previous_placement(state: &State, facts: &Facts) -> Option<Suggestion> {
     Some(Suggestion { cluster: place.cluster.clone(), pool: place.pool.clone(), name: Some(place.name.clone()) })
 }
 
-/// Returns the first cluster and pool with a hardware selector that matches `facts`, and the node
+/// Returns the cluster and first pool with a hardware selector that matches `facts`, and the node
 /// name if the selector is for one node. The result is only a suggestion to the approving user; it
-/// does not admit the machine.
+/// does not admit the machine. There is none if several clusters match, because they may have different
+/// administrators.
 fn placement_by_selector(state: &State, facts: &Facts) -> Option<Suggestion> {
     let fits = |selector: &crate::facts::Selector| !selector.is_empty() && facts.fit(selector);
-    state.clusters.values().find_map(|cluster| {
+    let mut matches = state.clusters.values().filter_map(|cluster| {
         cluster.spec.pools.iter().find_map(|pool| {
             let named = pool.nodes.iter().find(|node| fits(&node.selector)).map(|node| node.name.clone());
             let selected = named.is_some() || fits(&pool.selector);
             selected.then(|| Suggestion { cluster: cluster.id.clone(), pool: pool.name.clone(), name: named })
         })
-    })
+    });
+    matches.next().filter(|_| matches.next().is_none())
 }

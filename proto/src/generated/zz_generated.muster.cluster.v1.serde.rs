@@ -1,0 +1,2191 @@
+impl serde::Serialize for ClusterSpec {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.admission.is_some() {
+            len += 1;
+        }
+        if self.etcd_snapshots.is_some() {
+            len += 1;
+        }
+        if !self.files.is_empty() {
+            len += 1;
+        }
+        if self.key_algorithm.is_some() {
+            len += 1;
+        }
+        if self.kubeadm.is_some() {
+            len += 1;
+        }
+        if self.kubernetes.is_some() {
+            len += 1;
+        }
+        if !self.maintenance.is_empty() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.pools.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ClusterSpec", len)?;
+        if let Some(v) = self.admission.as_ref() {
+            struct_ser.serialize_field("admission", v)?;
+        }
+        if let Some(v) = self.etcd_snapshots.as_ref() {
+            struct_ser.serialize_field("etcdSnapshots", v)?;
+        }
+        if !self.files.is_empty() {
+            struct_ser.serialize_field("files", &self.files)?;
+        }
+        if let Some(v) = self.key_algorithm.as_ref() {
+            struct_ser.serialize_field("keyAlgorithm", v)?;
+        }
+        if let Some(v) = self.kubeadm.as_ref() {
+            struct_ser.serialize_field("kubeadm", v)?;
+        }
+        if let Some(v) = self.kubernetes.as_ref() {
+            struct_ser.serialize_field("kubernetes", v)?;
+        }
+        if !self.maintenance.is_empty() {
+            struct_ser.serialize_field("maintenance", &self.maintenance)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.pools.is_empty() {
+            struct_ser.serialize_field("pools", &self.pools)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ClusterSpec {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "admission",
+            "etcd_snapshots",
+            "etcdSnapshots",
+            "files",
+            "key_algorithm",
+            "keyAlgorithm",
+            "kubeadm",
+            "kubernetes",
+            "maintenance",
+            "name",
+            "pools",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Admission,
+            EtcdSnapshots,
+            Files,
+            KeyAlgorithm,
+            Kubeadm,
+            Kubernetes,
+            Maintenance,
+            Name,
+            Pools,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "admission" => Ok(GeneratedField::Admission),
+                            "etcdSnapshots" | "etcd_snapshots" => Ok(GeneratedField::EtcdSnapshots),
+                            "files" => Ok(GeneratedField::Files),
+                            "keyAlgorithm" | "key_algorithm" => Ok(GeneratedField::KeyAlgorithm),
+                            "kubeadm" => Ok(GeneratedField::Kubeadm),
+                            "kubernetes" => Ok(GeneratedField::Kubernetes),
+                            "maintenance" => Ok(GeneratedField::Maintenance),
+                            "name" => Ok(GeneratedField::Name),
+                            "pools" => Ok(GeneratedField::Pools),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ClusterSpec;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.ClusterSpec")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ClusterSpec, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut admission__ = None;
+                let mut etcd_snapshots__ = None;
+                let mut files__ = None;
+                let mut key_algorithm__ = None;
+                let mut kubeadm__ = None;
+                let mut kubernetes__ = None;
+                let mut maintenance__ = None;
+                let mut name__ = None;
+                let mut pools__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Admission => {
+                            if admission__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("admission"));
+                            }
+                            admission__ = map_.next_value()?;
+                        }
+                        GeneratedField::EtcdSnapshots => {
+                            if etcd_snapshots__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("etcdSnapshots"));
+                            }
+                            etcd_snapshots__ = map_.next_value()?;
+                        }
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
+                            }
+                            files__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::KeyAlgorithm => {
+                            if key_algorithm__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyAlgorithm"));
+                            }
+                            key_algorithm__ = map_.next_value()?;
+                        }
+                        GeneratedField::Kubeadm => {
+                            if kubeadm__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kubeadm"));
+                            }
+                            kubeadm__ = map_.next_value()?;
+                        }
+                        GeneratedField::Kubernetes => {
+                            if kubernetes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kubernetes"));
+                            }
+                            kubernetes__ = map_.next_value()?;
+                        }
+                        GeneratedField::Maintenance => {
+                            if maintenance__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maintenance"));
+                            }
+                            maintenance__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Pools => {
+                            if pools__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pools"));
+                            }
+                            pools__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ClusterSpec {
+                    admission: admission__,
+                    etcd_snapshots: etcd_snapshots__,
+                    files: files__.unwrap_or_default(),
+                    key_algorithm: key_algorithm__,
+                    kubeadm: kubeadm__,
+                    kubernetes: kubernetes__,
+                    maintenance: maintenance__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    pools: pools__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.ClusterSpec", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for DrainOptions {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.delete_emptydir_data.is_some() {
+            len += 1;
+        }
+        if self.disable_eviction.is_some() {
+            len += 1;
+        }
+        if self.force.is_some() {
+            len += 1;
+        }
+        if self.grace_period.is_some() {
+            len += 1;
+        }
+        if self.pod_selector.is_some() {
+            len += 1;
+        }
+        if self.skip.is_some() {
+            len += 1;
+        }
+        if self.skip_wait_for_delete_timeout.is_some() {
+            len += 1;
+        }
+        if self.timeout.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.DrainOptions", len)?;
+        if let Some(v) = self.delete_emptydir_data.as_ref() {
+            struct_ser.serialize_field("deleteEmptydirData", v)?;
+        }
+        if let Some(v) = self.disable_eviction.as_ref() {
+            struct_ser.serialize_field("disableEviction", v)?;
+        }
+        if let Some(v) = self.force.as_ref() {
+            struct_ser.serialize_field("force", v)?;
+        }
+        if let Some(v) = self.grace_period.as_ref() {
+            struct_ser.serialize_field("gracePeriod", v)?;
+        }
+        if let Some(v) = self.pod_selector.as_ref() {
+            struct_ser.serialize_field("podSelector", v)?;
+        }
+        if let Some(v) = self.skip.as_ref() {
+            struct_ser.serialize_field("skip", v)?;
+        }
+        if let Some(v) = self.skip_wait_for_delete_timeout.as_ref() {
+            struct_ser.serialize_field("skipWaitForDeleteTimeout", v)?;
+        }
+        if let Some(v) = self.timeout.as_ref() {
+            struct_ser.serialize_field("timeout", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DrainOptions {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "delete_emptydir_data",
+            "deleteEmptydirData",
+            "disable_eviction",
+            "disableEviction",
+            "force",
+            "grace_period",
+            "gracePeriod",
+            "pod_selector",
+            "podSelector",
+            "skip",
+            "skip_wait_for_delete_timeout",
+            "skipWaitForDeleteTimeout",
+            "timeout",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            DeleteEmptydirData,
+            DisableEviction,
+            Force,
+            GracePeriod,
+            PodSelector,
+            Skip,
+            SkipWaitForDeleteTimeout,
+            Timeout,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "deleteEmptydirData" | "delete_emptydir_data" => Ok(GeneratedField::DeleteEmptydirData),
+                            "disableEviction" | "disable_eviction" => Ok(GeneratedField::DisableEviction),
+                            "force" => Ok(GeneratedField::Force),
+                            "gracePeriod" | "grace_period" => Ok(GeneratedField::GracePeriod),
+                            "podSelector" | "pod_selector" => Ok(GeneratedField::PodSelector),
+                            "skip" => Ok(GeneratedField::Skip),
+                            "skipWaitForDeleteTimeout" | "skip_wait_for_delete_timeout" => Ok(GeneratedField::SkipWaitForDeleteTimeout),
+                            "timeout" => Ok(GeneratedField::Timeout),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DrainOptions;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.DrainOptions")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DrainOptions, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut delete_emptydir_data__ = None;
+                let mut disable_eviction__ = None;
+                let mut force__ = None;
+                let mut grace_period__ = None;
+                let mut pod_selector__ = None;
+                let mut skip__ = None;
+                let mut skip_wait_for_delete_timeout__ = None;
+                let mut timeout__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::DeleteEmptydirData => {
+                            if delete_emptydir_data__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deleteEmptydirData"));
+                            }
+                            delete_emptydir_data__ = map_.next_value()?;
+                        }
+                        GeneratedField::DisableEviction => {
+                            if disable_eviction__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disableEviction"));
+                            }
+                            disable_eviction__ = map_.next_value()?;
+                        }
+                        GeneratedField::Force => {
+                            if force__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("force"));
+                            }
+                            force__ = map_.next_value()?;
+                        }
+                        GeneratedField::GracePeriod => {
+                            if grace_period__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("gracePeriod"));
+                            }
+                            grace_period__ = map_.next_value()?;
+                        }
+                        GeneratedField::PodSelector => {
+                            if pod_selector__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("podSelector"));
+                            }
+                            pod_selector__ = map_.next_value()?;
+                        }
+                        GeneratedField::Skip => {
+                            if skip__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("skip"));
+                            }
+                            skip__ = map_.next_value()?;
+                        }
+                        GeneratedField::SkipWaitForDeleteTimeout => {
+                            if skip_wait_for_delete_timeout__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("skipWaitForDeleteTimeout"));
+                            }
+                            skip_wait_for_delete_timeout__ = map_.next_value()?;
+                        }
+                        GeneratedField::Timeout => {
+                            if timeout__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("timeout"));
+                            }
+                            timeout__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(DrainOptions {
+                    delete_emptydir_data: delete_emptydir_data__,
+                    disable_eviction: disable_eviction__,
+                    force: force__,
+                    grace_period: grace_period__,
+                    pod_selector: pod_selector__,
+                    skip: skip__,
+                    skip_wait_for_delete_timeout: skip_wait_for_delete_timeout__,
+                    timeout: timeout__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.DrainOptions", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for HealthGate {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.delay.is_empty() {
+            len += 1;
+        }
+        if !self.pods.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HealthGate", len)?;
+        if !self.delay.is_empty() {
+            struct_ser.serialize_field("delay", &self.delay)?;
+        }
+        if !self.pods.is_empty() {
+            struct_ser.serialize_field("pods", &self.pods)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for HealthGate {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "delay",
+            "pods",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Delay,
+            Pods,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "delay" => Ok(GeneratedField::Delay),
+                            "pods" => Ok(GeneratedField::Pods),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = HealthGate;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.HealthGate")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<HealthGate, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut delay__ = None;
+                let mut pods__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Delay => {
+                            if delay__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("delay"));
+                            }
+                            delay__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Pods => {
+                            if pods__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pods"));
+                            }
+                            pods__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(HealthGate {
+                    delay: delay__.unwrap_or_default(),
+                    pods: pods__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.HealthGate", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for KubeadmFields {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.cluster.is_some() {
+            len += 1;
+        }
+        if self.init.is_some() {
+            len += 1;
+        }
+        if self.join.is_some() {
+            len += 1;
+        }
+        if self.kubelet.is_some() {
+            len += 1;
+        }
+        if self.proxy.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.KubeadmFields", len)?;
+        if let Some(v) = self.cluster.as_ref() {
+            struct_ser.serialize_field("cluster", v)?;
+        }
+        if let Some(v) = self.init.as_ref() {
+            struct_ser.serialize_field("init", v)?;
+        }
+        if let Some(v) = self.join.as_ref() {
+            struct_ser.serialize_field("join", v)?;
+        }
+        if let Some(v) = self.kubelet.as_ref() {
+            struct_ser.serialize_field("kubelet", v)?;
+        }
+        if let Some(v) = self.proxy.as_ref() {
+            struct_ser.serialize_field("proxy", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for KubeadmFields {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster",
+            "init",
+            "join",
+            "kubelet",
+            "proxy",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Cluster,
+            Init,
+            Join,
+            Kubelet,
+            Proxy,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "init" => Ok(GeneratedField::Init),
+                            "join" => Ok(GeneratedField::Join),
+                            "kubelet" => Ok(GeneratedField::Kubelet),
+                            "proxy" => Ok(GeneratedField::Proxy),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = KubeadmFields;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.KubeadmFields")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<KubeadmFields, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster__ = None;
+                let mut init__ = None;
+                let mut join__ = None;
+                let mut kubelet__ = None;
+                let mut proxy__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = map_.next_value()?;
+                        }
+                        GeneratedField::Init => {
+                            if init__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("init"));
+                            }
+                            init__ = map_.next_value()?;
+                        }
+                        GeneratedField::Join => {
+                            if join__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("join"));
+                            }
+                            join__ = map_.next_value()?;
+                        }
+                        GeneratedField::Kubelet => {
+                            if kubelet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kubelet"));
+                            }
+                            kubelet__ = map_.next_value()?;
+                        }
+                        GeneratedField::Proxy => {
+                            if proxy__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("proxy"));
+                            }
+                            proxy__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(KubeadmFields {
+                    cluster: cluster__,
+                    init: init__,
+                    join: join__,
+                    kubelet: kubelet__,
+                    proxy: proxy__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.KubeadmFields", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Kubernetes {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.cluster_info.is_some() {
+            len += 1;
+        }
+        if self.csr_approval.is_some() {
+            len += 1;
+        }
+        if !self.dns_domain.is_empty() {
+            len += 1;
+        }
+        if !self.endpoint.is_empty() {
+            len += 1;
+        }
+        if self.package_repository.is_some() {
+            len += 1;
+        }
+        if !self.pod_subnet.is_empty() {
+            len += 1;
+        }
+        if !self.service_subnet.is_empty() {
+            len += 1;
+        }
+        if !self.version.is_empty() {
+            len += 1;
+        }
+        if !self.virtual_ip.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Kubernetes", len)?;
+        if let Some(v) = self.cluster_info.as_ref() {
+            struct_ser.serialize_field("clusterInfo", v)?;
+        }
+        if let Some(v) = self.csr_approval.as_ref() {
+            struct_ser.serialize_field("csrApproval", v)?;
+        }
+        if !self.dns_domain.is_empty() {
+            struct_ser.serialize_field("dnsDomain", &self.dns_domain)?;
+        }
+        if !self.endpoint.is_empty() {
+            struct_ser.serialize_field("endpoint", &self.endpoint)?;
+        }
+        if let Some(v) = self.package_repository.as_ref() {
+            struct_ser.serialize_field("packageRepository", v)?;
+        }
+        if !self.pod_subnet.is_empty() {
+            struct_ser.serialize_field("podSubnet", &self.pod_subnet)?;
+        }
+        if !self.service_subnet.is_empty() {
+            struct_ser.serialize_field("serviceSubnet", &self.service_subnet)?;
+        }
+        if !self.version.is_empty() {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
+        if !self.virtual_ip.is_empty() {
+            struct_ser.serialize_field("virtualIP", &self.virtual_ip)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Kubernetes {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster_info",
+            "clusterInfo",
+            "csr_approval",
+            "csrApproval",
+            "dns_domain",
+            "dnsDomain",
+            "endpoint",
+            "package_repository",
+            "packageRepository",
+            "pod_subnet",
+            "podSubnet",
+            "service_subnet",
+            "serviceSubnet",
+            "version",
+            "virtual_ip",
+            "virtualIP",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            ClusterInfo,
+            CsrApproval,
+            DnsDomain,
+            Endpoint,
+            PackageRepository,
+            PodSubnet,
+            ServiceSubnet,
+            Version,
+            VirtualIp,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "clusterInfo" | "cluster_info" => Ok(GeneratedField::ClusterInfo),
+                            "csrApproval" | "csr_approval" => Ok(GeneratedField::CsrApproval),
+                            "dnsDomain" | "dns_domain" => Ok(GeneratedField::DnsDomain),
+                            "endpoint" => Ok(GeneratedField::Endpoint),
+                            "packageRepository" | "package_repository" => Ok(GeneratedField::PackageRepository),
+                            "podSubnet" | "pod_subnet" => Ok(GeneratedField::PodSubnet),
+                            "serviceSubnet" | "service_subnet" => Ok(GeneratedField::ServiceSubnet),
+                            "version" => Ok(GeneratedField::Version),
+                            "virtualIP" | "virtual_ip" => Ok(GeneratedField::VirtualIp),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Kubernetes;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.Kubernetes")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Kubernetes, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster_info__ = None;
+                let mut csr_approval__ = None;
+                let mut dns_domain__ = None;
+                let mut endpoint__ = None;
+                let mut package_repository__ = None;
+                let mut pod_subnet__ = None;
+                let mut service_subnet__ = None;
+                let mut version__ = None;
+                let mut virtual_ip__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::ClusterInfo => {
+                            if cluster_info__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusterInfo"));
+                            }
+                            cluster_info__ = map_.next_value()?;
+                        }
+                        GeneratedField::CsrApproval => {
+                            if csr_approval__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrApproval"));
+                            }
+                            csr_approval__ = map_.next_value()?;
+                        }
+                        GeneratedField::DnsDomain => {
+                            if dns_domain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("dnsDomain"));
+                            }
+                            dns_domain__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Endpoint => {
+                            if endpoint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("endpoint"));
+                            }
+                            endpoint__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PackageRepository => {
+                            if package_repository__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("packageRepository"));
+                            }
+                            package_repository__ = map_.next_value()?;
+                        }
+                        GeneratedField::PodSubnet => {
+                            if pod_subnet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("podSubnet"));
+                            }
+                            pod_subnet__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ServiceSubnet => {
+                            if service_subnet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serviceSubnet"));
+                            }
+                            service_subnet__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::VirtualIp => {
+                            if virtual_ip__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("virtualIP"));
+                            }
+                            virtual_ip__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Kubernetes {
+                    cluster_info: cluster_info__,
+                    csr_approval: csr_approval__,
+                    dns_domain: dns_domain__.unwrap_or_default(),
+                    endpoint: endpoint__.unwrap_or_default(),
+                    package_repository: package_repository__,
+                    pod_subnet: pod_subnet__.unwrap_or_default(),
+                    service_subnet: service_subnet__.unwrap_or_default(),
+                    version: version__.unwrap_or_default(),
+                    virtual_ip: virtual_ip__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.Kubernetes", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ManagedFile {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.mode.is_empty() {
+            len += 1;
+        }
+        if !self.path.is_empty() {
+            len += 1;
+        }
+        if !self.pools.is_empty() {
+            len += 1;
+        }
+        if !self.source.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ManagedFile", len)?;
+        if !self.mode.is_empty() {
+            struct_ser.serialize_field("mode", &self.mode)?;
+        }
+        if !self.path.is_empty() {
+            struct_ser.serialize_field("path", &self.path)?;
+        }
+        if !self.pools.is_empty() {
+            struct_ser.serialize_field("pools", &self.pools)?;
+        }
+        if !self.source.is_empty() {
+            struct_ser.serialize_field("source", &self.source)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ManagedFile {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "mode",
+            "path",
+            "pools",
+            "source",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Mode,
+            Path,
+            Pools,
+            Source,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "mode" => Ok(GeneratedField::Mode),
+                            "path" => Ok(GeneratedField::Path),
+                            "pools" => Ok(GeneratedField::Pools),
+                            "source" => Ok(GeneratedField::Source),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ManagedFile;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.ManagedFile")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManagedFile, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut mode__ = None;
+                let mut path__ = None;
+                let mut pools__ = None;
+                let mut source__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Mode => {
+                            if mode__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mode"));
+                            }
+                            mode__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Path => {
+                            if path__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("path"));
+                            }
+                            path__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Pools => {
+                            if pools__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pools"));
+                            }
+                            pools__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Source => {
+                            if source__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("source"));
+                            }
+                            source__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ManagedFile {
+                    mode: mode__.unwrap_or_default(),
+                    path: path__.unwrap_or_default(),
+                    pools: pools__.unwrap_or_default(),
+                    source: source__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.ManagedFile", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for NamedNode {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.address.is_empty() {
+            len += 1;
+        }
+        if self.r#match.is_some() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.provider_id.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.NamedNode", len)?;
+        if !self.address.is_empty() {
+            struct_ser.serialize_field("address", &self.address)?;
+        }
+        if let Some(v) = self.r#match.as_ref() {
+            struct_ser.serialize_field("match", v)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.provider_id.is_empty() {
+            struct_ser.serialize_field("providerID", &self.provider_id)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for NamedNode {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "address",
+            "match",
+            "name",
+            "provider_id",
+            "providerID",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Address,
+            Match,
+            Name,
+            ProviderId,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "address" => Ok(GeneratedField::Address),
+                            "match" => Ok(GeneratedField::Match),
+                            "name" => Ok(GeneratedField::Name),
+                            "providerID" | "provider_id" => Ok(GeneratedField::ProviderId),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = NamedNode;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.NamedNode")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<NamedNode, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut address__ = None;
+                let mut r#match__ = None;
+                let mut name__ = None;
+                let mut provider_id__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Address => {
+                            if address__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("address"));
+                            }
+                            address__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Match => {
+                            if r#match__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("match"));
+                            }
+                            r#match__ = map_.next_value()?;
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ProviderId => {
+                            if provider_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("providerID"));
+                            }
+                            provider_id__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(NamedNode {
+                    address: address__.unwrap_or_default(),
+                    r#match: r#match__,
+                    name: name__.unwrap_or_default(),
+                    provider_id: provider_id__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.NamedNode", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for PackageRepository {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.signing_key.is_some() {
+            len += 1;
+        }
+        if !self.url.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.PackageRepository", len)?;
+        if let Some(v) = self.signing_key.as_ref() {
+            struct_ser.serialize_field("signingKey", v)?;
+        }
+        if !self.url.is_empty() {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for PackageRepository {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "signing_key",
+            "signingKey",
+            "url",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            SigningKey,
+            Url,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "signingKey" | "signing_key" => Ok(GeneratedField::SigningKey),
+                            "url" => Ok(GeneratedField::Url),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = PackageRepository;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.PackageRepository")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PackageRepository, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut signing_key__ = None;
+                let mut url__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::SigningKey => {
+                            if signing_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("signingKey"));
+                            }
+                            signing_key__ = map_.next_value()?;
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(PackageRepository {
+                    signing_key: signing_key__,
+                    url: url__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.PackageRepository", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for PodSelector {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.namespace.is_empty() {
+            len += 1;
+        }
+        if !self.selector.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.PodSelector", len)?;
+        if !self.namespace.is_empty() {
+            struct_ser.serialize_field("namespace", &self.namespace)?;
+        }
+        if !self.selector.is_empty() {
+            struct_ser.serialize_field("selector", &self.selector)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for PodSelector {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "namespace",
+            "selector",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Namespace,
+            Selector,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "namespace" => Ok(GeneratedField::Namespace),
+                            "selector" => Ok(GeneratedField::Selector),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = PodSelector;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.PodSelector")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PodSelector, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut namespace__ = None;
+                let mut selector__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Namespace => {
+                            if namespace__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("namespace"));
+                            }
+                            namespace__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Selector => {
+                            if selector__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("selector"));
+                            }
+                            selector__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(PodSelector {
+                    namespace: namespace__.unwrap_or_default(),
+                    selector: selector__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.PodSelector", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Pool {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.admission.is_some() {
+            len += 1;
+        }
+        if !self.certificates.is_empty() {
+            len += 1;
+        }
+        if self.count != 0 {
+            len += 1;
+        }
+        if !self.discovery.is_empty() {
+            len += 1;
+        }
+        if self.drain.is_some() {
+            len += 1;
+        }
+        if self.firmware_keys {
+            len += 1;
+        }
+        if self.health_gate.is_some() {
+            len += 1;
+        }
+        if self.kubelet.is_some() {
+            len += 1;
+        }
+        if !self.labels.is_empty() {
+            len += 1;
+        }
+        if self.r#match.is_some() {
+            len += 1;
+        }
+        if !self.max_unavailable.is_empty() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.names.is_empty() {
+            len += 1;
+        }
+        if !self.nodes.is_empty() {
+            len += 1;
+        }
+        if self.provider_id.is_some() {
+            len += 1;
+        }
+        if !self.reboot.is_empty() {
+            len += 1;
+        }
+        if !self.role.is_empty() {
+            len += 1;
+        }
+        if !self.taints.is_empty() {
+            len += 1;
+        }
+        if self.unsafe_skip_ca_verification {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Pool", len)?;
+        if let Some(v) = self.admission.as_ref() {
+            struct_ser.serialize_field("admission", v)?;
+        }
+        if !self.certificates.is_empty() {
+            struct_ser.serialize_field("certificates", &self.certificates)?;
+        }
+        if self.count != 0 {
+            struct_ser.serialize_field("count", &self.count)?;
+        }
+        if !self.discovery.is_empty() {
+            struct_ser.serialize_field("discovery", &self.discovery)?;
+        }
+        if let Some(v) = self.drain.as_ref() {
+            struct_ser.serialize_field("drain", v)?;
+        }
+        if self.firmware_keys {
+            struct_ser.serialize_field("firmwareKeys", &self.firmware_keys)?;
+        }
+        if let Some(v) = self.health_gate.as_ref() {
+            struct_ser.serialize_field("healthGate", v)?;
+        }
+        if let Some(v) = self.kubelet.as_ref() {
+            struct_ser.serialize_field("kubelet", v)?;
+        }
+        if !self.labels.is_empty() {
+            struct_ser.serialize_field("labels", &self.labels)?;
+        }
+        if let Some(v) = self.r#match.as_ref() {
+            struct_ser.serialize_field("match", v)?;
+        }
+        if !self.max_unavailable.is_empty() {
+            struct_ser.serialize_field("maxUnavailable", &self.max_unavailable)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.names.is_empty() {
+            struct_ser.serialize_field("names", &self.names)?;
+        }
+        if !self.nodes.is_empty() {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        if let Some(v) = self.provider_id.as_ref() {
+            struct_ser.serialize_field("providerID", v)?;
+        }
+        if !self.reboot.is_empty() {
+            struct_ser.serialize_field("reboot", &self.reboot)?;
+        }
+        if !self.role.is_empty() {
+            struct_ser.serialize_field("role", &self.role)?;
+        }
+        if !self.taints.is_empty() {
+            struct_ser.serialize_field("taints", &self.taints)?;
+        }
+        if self.unsafe_skip_ca_verification {
+            struct_ser.serialize_field("unsafeSkipCAVerification", &self.unsafe_skip_ca_verification)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Pool {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "admission",
+            "certificates",
+            "count",
+            "discovery",
+            "drain",
+            "firmware_keys",
+            "firmwareKeys",
+            "health_gate",
+            "healthGate",
+            "kubelet",
+            "labels",
+            "match",
+            "max_unavailable",
+            "maxUnavailable",
+            "name",
+            "names",
+            "nodes",
+            "provider_id",
+            "providerID",
+            "reboot",
+            "role",
+            "taints",
+            "unsafe_skip_ca_verification",
+            "unsafeSkipCAVerification",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Admission,
+            Certificates,
+            Count,
+            Discovery,
+            Drain,
+            FirmwareKeys,
+            HealthGate,
+            Kubelet,
+            Labels,
+            Match,
+            MaxUnavailable,
+            Name,
+            Names,
+            Nodes,
+            ProviderId,
+            Reboot,
+            Role,
+            Taints,
+            UnsafeSkipCaVerification,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "admission" => Ok(GeneratedField::Admission),
+                            "certificates" => Ok(GeneratedField::Certificates),
+                            "count" => Ok(GeneratedField::Count),
+                            "discovery" => Ok(GeneratedField::Discovery),
+                            "drain" => Ok(GeneratedField::Drain),
+                            "firmwareKeys" | "firmware_keys" => Ok(GeneratedField::FirmwareKeys),
+                            "healthGate" | "health_gate" => Ok(GeneratedField::HealthGate),
+                            "kubelet" => Ok(GeneratedField::Kubelet),
+                            "labels" => Ok(GeneratedField::Labels),
+                            "match" => Ok(GeneratedField::Match),
+                            "maxUnavailable" | "max_unavailable" => Ok(GeneratedField::MaxUnavailable),
+                            "name" => Ok(GeneratedField::Name),
+                            "names" => Ok(GeneratedField::Names),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            "providerID" | "provider_id" => Ok(GeneratedField::ProviderId),
+                            "reboot" => Ok(GeneratedField::Reboot),
+                            "role" => Ok(GeneratedField::Role),
+                            "taints" => Ok(GeneratedField::Taints),
+                            "unsafeSkipCAVerification" | "unsafe_skip_ca_verification" => Ok(GeneratedField::UnsafeSkipCaVerification),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Pool;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.Pool")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Pool, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut admission__ = None;
+                let mut certificates__ = None;
+                let mut count__ = None;
+                let mut discovery__ = None;
+                let mut drain__ = None;
+                let mut firmware_keys__ = None;
+                let mut health_gate__ = None;
+                let mut kubelet__ = None;
+                let mut labels__ = None;
+                let mut r#match__ = None;
+                let mut max_unavailable__ = None;
+                let mut name__ = None;
+                let mut names__ = None;
+                let mut nodes__ = None;
+                let mut provider_id__ = None;
+                let mut reboot__ = None;
+                let mut role__ = None;
+                let mut taints__ = None;
+                let mut unsafe_skip_ca_verification__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Admission => {
+                            if admission__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("admission"));
+                            }
+                            admission__ = map_.next_value()?;
+                        }
+                        GeneratedField::Certificates => {
+                            if certificates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificates"));
+                            }
+                            certificates__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Count => {
+                            if count__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("count"));
+                            }
+                            count__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Discovery => {
+                            if discovery__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("discovery"));
+                            }
+                            discovery__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Drain => {
+                            if drain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drain"));
+                            }
+                            drain__ = map_.next_value()?;
+                        }
+                        GeneratedField::FirmwareKeys => {
+                            if firmware_keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("firmwareKeys"));
+                            }
+                            firmware_keys__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::HealthGate => {
+                            if health_gate__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("healthGate"));
+                            }
+                            health_gate__ = map_.next_value()?;
+                        }
+                        GeneratedField::Kubelet => {
+                            if kubelet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kubelet"));
+                            }
+                            kubelet__ = map_.next_value()?;
+                        }
+                        GeneratedField::Labels => {
+                            if labels__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("labels"));
+                            }
+                            labels__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
+                        }
+                        GeneratedField::Match => {
+                            if r#match__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("match"));
+                            }
+                            r#match__ = map_.next_value()?;
+                        }
+                        GeneratedField::MaxUnavailable => {
+                            if max_unavailable__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maxUnavailable"));
+                            }
+                            max_unavailable__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Names => {
+                            if names__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("names"));
+                            }
+                            names__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ProviderId => {
+                            if provider_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("providerID"));
+                            }
+                            provider_id__ = map_.next_value()?;
+                        }
+                        GeneratedField::Reboot => {
+                            if reboot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reboot"));
+                            }
+                            reboot__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Role => {
+                            if role__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("role"));
+                            }
+                            role__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Taints => {
+                            if taints__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("taints"));
+                            }
+                            taints__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::UnsafeSkipCaVerification => {
+                            if unsafe_skip_ca_verification__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unsafeSkipCAVerification"));
+                            }
+                            unsafe_skip_ca_verification__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Pool {
+                    admission: admission__,
+                    certificates: certificates__.unwrap_or_default(),
+                    count: count__.unwrap_or_default(),
+                    discovery: discovery__.unwrap_or_default(),
+                    drain: drain__,
+                    firmware_keys: firmware_keys__.unwrap_or_default(),
+                    health_gate: health_gate__,
+                    kubelet: kubelet__,
+                    labels: labels__.unwrap_or_default(),
+                    r#match: r#match__,
+                    max_unavailable: max_unavailable__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    names: names__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                    provider_id: provider_id__,
+                    reboot: reboot__.unwrap_or_default(),
+                    role: role__.unwrap_or_default(),
+                    taints: taints__.unwrap_or_default(),
+                    unsafe_skip_ca_verification: unsafe_skip_ca_verification__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.Pool", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Selector {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.asset.is_empty() {
+            len += 1;
+        }
+        if !self.board_serial.is_empty() {
+            len += 1;
+        }
+        if !self.hostname.is_empty() {
+            len += 1;
+        }
+        if !self.labels.is_empty() {
+            len += 1;
+        }
+        if !self.mac.is_empty() {
+            len += 1;
+        }
+        if !self.manufacturer.is_empty() {
+            len += 1;
+        }
+        if !self.product.is_empty() {
+            len += 1;
+        }
+        if !self.serial.is_empty() {
+            len += 1;
+        }
+        if !self.uuid.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Selector", len)?;
+        if !self.asset.is_empty() {
+            struct_ser.serialize_field("asset", &self.asset)?;
+        }
+        if !self.board_serial.is_empty() {
+            struct_ser.serialize_field("board-serial", &self.board_serial)?;
+        }
+        if !self.hostname.is_empty() {
+            struct_ser.serialize_field("hostname", &self.hostname)?;
+        }
+        if !self.labels.is_empty() {
+            struct_ser.serialize_field("labels", &self.labels)?;
+        }
+        if !self.mac.is_empty() {
+            struct_ser.serialize_field("mac", &self.mac)?;
+        }
+        if !self.manufacturer.is_empty() {
+            struct_ser.serialize_field("manufacturer", &self.manufacturer)?;
+        }
+        if !self.product.is_empty() {
+            struct_ser.serialize_field("product", &self.product)?;
+        }
+        if !self.serial.is_empty() {
+            struct_ser.serialize_field("serial", &self.serial)?;
+        }
+        if !self.uuid.is_empty() {
+            struct_ser.serialize_field("uuid", &self.uuid)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Selector {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "asset",
+            "board_serial",
+            "board-serial",
+            "hostname",
+            "labels",
+            "mac",
+            "manufacturer",
+            "product",
+            "serial",
+            "uuid",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Asset,
+            BoardSerial,
+            Hostname,
+            Labels,
+            Mac,
+            Manufacturer,
+            Product,
+            Serial,
+            Uuid,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "asset" => Ok(GeneratedField::Asset),
+                            "board-serial" | "board_serial" => Ok(GeneratedField::BoardSerial),
+                            "hostname" => Ok(GeneratedField::Hostname),
+                            "labels" => Ok(GeneratedField::Labels),
+                            "mac" => Ok(GeneratedField::Mac),
+                            "manufacturer" => Ok(GeneratedField::Manufacturer),
+                            "product" => Ok(GeneratedField::Product),
+                            "serial" => Ok(GeneratedField::Serial),
+                            "uuid" => Ok(GeneratedField::Uuid),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Selector;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.Selector")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Selector, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut asset__ = None;
+                let mut board_serial__ = None;
+                let mut hostname__ = None;
+                let mut labels__ = None;
+                let mut mac__ = None;
+                let mut manufacturer__ = None;
+                let mut product__ = None;
+                let mut serial__ = None;
+                let mut uuid__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Asset => {
+                            if asset__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("asset"));
+                            }
+                            asset__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::BoardSerial => {
+                            if board_serial__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("board-serial"));
+                            }
+                            board_serial__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Hostname => {
+                            if hostname__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hostname"));
+                            }
+                            hostname__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Labels => {
+                            if labels__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("labels"));
+                            }
+                            labels__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
+                        }
+                        GeneratedField::Mac => {
+                            if mac__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mac"));
+                            }
+                            mac__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Manufacturer => {
+                            if manufacturer__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("manufacturer"));
+                            }
+                            manufacturer__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Product => {
+                            if product__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("product"));
+                            }
+                            product__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Serial => {
+                            if serial__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serial"));
+                            }
+                            serial__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Uuid => {
+                            if uuid__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("uuid"));
+                            }
+                            uuid__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Selector {
+                    asset: asset__.unwrap_or_default(),
+                    board_serial: board_serial__.unwrap_or_default(),
+                    hostname: hostname__.unwrap_or_default(),
+                    labels: labels__.unwrap_or_default(),
+                    mac: mac__.unwrap_or_default(),
+                    manufacturer: manufacturer__.unwrap_or_default(),
+                    product: product__.unwrap_or_default(),
+                    serial: serial__.unwrap_or_default(),
+                    uuid: uuid__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.Selector", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SigningKey {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.sha256.is_empty() {
+            len += 1;
+        }
+        if !self.url.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.SigningKey", len)?;
+        if !self.sha256.is_empty() {
+            struct_ser.serialize_field("sha256", &self.sha256)?;
+        }
+        if !self.url.is_empty() {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SigningKey {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "sha256",
+            "url",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Sha256,
+            Url,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "sha256" => Ok(GeneratedField::Sha256),
+                            "url" => Ok(GeneratedField::Url),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SigningKey;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.SigningKey")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SigningKey, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut sha256__ = None;
+                let mut url__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Sha256 => {
+                            if sha256__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sha256"));
+                            }
+                            sha256__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(SigningKey {
+                    sha256: sha256__.unwrap_or_default(),
+                    url: url__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.SigningKey", FIELDS, GeneratedVisitor)
+    }
+}

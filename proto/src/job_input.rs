@@ -1,0 +1,36 @@
+//! Converts between job inputs and their protobuf messages. The messages are generated from the types
+//! in `muster-cluster` (proto/cluster/tests/spec_proto.rs), so both have the same JSON form.
+
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::json;
+
+use crate::join::v1::step::Argument;
+
+/// Converts a job input to its message in `muster.job.v1`, or a message without 64-bit fields back.
+/// Returns `None` if a value is invalid for the other type.
+pub fn convert<T: DeserializeOwned>(value: &impl Serialize) -> Option<T> {
+    serde_json::from_value(json!(value)).ok()
+}
+
+impl Argument {
+    /// Returns plain text unchanged, and a message as the JSON of its type in `muster-cluster`.
+    #[must_use]
+    pub fn into_text(self) -> String {
+        let (mut fields, wide): (_, &[&str]) = match self {
+            Self::Text(text) => return text,
+            Self::Update(it) => (json!(it), &["generation"]),
+            Self::Restore(it) => (json!(it), &["id", "snapshot", "revision"]),
+            Self::Renewal(it) => (json!(it), &["lifeMs"]),
+            Self::Snapshot(it) => (json!(it), &[]),
+            Self::Machine(it) => (json!(it), &[]),
+            Self::VirtualIp(it) => (json!(it), &[]),
+        };
+        // Protobuf's JSON mapping writes 64-bit integers as strings.
+        for name in wide {
+            if let Some(number) = fields[name].as_str().and_then(|text| text.parse::<u64>().ok()) {
+                fields[name] = number.into();
+            }
+        }
+        fields.to_string()
+    }
+}
