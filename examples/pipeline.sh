@@ -4,7 +4,7 @@
 # Usage: pipeline.sh CLUSTER CLUSTER_FILE FINGERPRINTS
 #
 # FINGERPRINTS has a line `NAME sha256:HEX` for each machine, taken from its console. The machines must already be booted.
-# MUSTER_CONFIG must name the config.toml of an administrator.
+# New enrolment tokens are written to the directory `tokens` next to it. MUSTER_CONFIG must name the credentials of an administrator.
 set -eu
 cluster=$1 file=$2 fingerprints=$3
 
@@ -12,7 +12,7 @@ cluster=$1 file=$2 fingerprints=$3
 muster status || [ $? -eq 9 ]
 
 # Without --yes, a change that restarts components or evicts Pods fails the pipeline. Add it once such changes are reviewed, for example with --dry-run.
-muster cluster apply -f "$file"
+muster cluster apply -f "$file" --tokens-to "$(dirname "$fingerprints")/tokens"
 
 muster node approve --cluster "$cluster" --matching --fingerprints "$fingerprints" --yes
 

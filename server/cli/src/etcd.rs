@@ -50,7 +50,7 @@ async fn remove(args: &RemoveEtcdMemberArgs, session: &Session, console: &mut Co
     let etcd = observed_etcd(&cluster)?;
     let found = find_member(etcd, &args.member).map_err(|failure| failure.with_next(format!("muster etcd list {of}")));
     // An outdated member list does not show that the member is gone.
-    let Some(member) = optional(found, args.ignore_not_found && etcd.problem.is_empty())?.cloned() else {
+    let Some(member) = optional(found, args.ignore_not_found && etcd.problem.is_empty(), console)?.cloned() else {
         return Ok(());
     };
     let called = if member.name.is_empty() { "never started".to_owned() } else { member.name.clone() };

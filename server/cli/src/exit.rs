@@ -20,9 +20,16 @@ const NOT_FOUND: &str = "NotFound";
 ///
 /// # Errors
 /// Returns any other failure.
-pub(crate) fn optional<T>(found: Result<T, Failure>, is_optional: bool) -> Result<Option<T>, Failure> {
+pub(crate) fn optional<T>(
+    found: Result<T, Failure>,
+    is_optional: bool,
+    console: &mut crate::console::Console,
+) -> Result<Option<T>, Failure> {
     match found {
-        Err(failure) if is_optional && failure.reason.as_deref() == Some(NOT_FOUND) => Ok(None),
+        Err(failure) if is_optional && failure.reason.as_deref() == Some(NOT_FOUND) => {
+            console.info(&format!("Skipped: {}.", failure.message));
+            Ok(None)
+        }
         found => found.map(Some),
     }
 }

@@ -165,7 +165,7 @@ async fn approve(args: &ApproveServerArgs, session: &Session, console: &mut Cons
 }
 
 async fn remove(args: &RemoveServerArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let found = optional(session.server_by_id(args.id).await, args.ignore_not_found)?;
+    let found = optional(session.server_by_id(args.id).await, args.ignore_not_found, console)?;
     let Some(server) = found.filter(|it| !args.ignore_not_found || it.state() != ServerState::Removed) else {
         return Ok(());
     };

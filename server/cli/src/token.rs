@@ -122,7 +122,7 @@ async fn list(session: &Session, cluster: Option<&str>, console: &mut Console) -
 async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let mut ids = std::collections::BTreeSet::new();
     for id in &args.ids {
-        ids.extend(optional(session.token(id).await, args.ignore_not_found)?.map(|token| token.id));
+        ids.extend(optional(session.token(id).await, args.ignore_not_found, console)?.map(|token| token.id));
     }
     if ids.is_empty() {
         return Ok(());

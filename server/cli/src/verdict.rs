@@ -272,7 +272,9 @@ fn sentence(known: &FleetView<'_>, problems: &[Problem], states: &BTreeMap<Strin
     let count = |wanted| states.values().filter(|state| **state == wanted).count();
     let (ready, joining) = (count(MachineState::Ready), count(MachineState::Joining));
     let joining = if joining == 0 { String::new() } else { format!(", {joining} joining") };
-    let servers = pluralize(servers::members(status).count(), "server");
+    // A user who is limited to some clusters sees no servers.
+    let servers = Some(servers::members(status).count()).filter(|count| *count > 0);
+    let servers = servers.map(|count| format!(", {}", pluralize(count, "server"))).unwrap_or_default();
     let rollouts = || known.clusters.iter().filter_map(|cluster| crate::show::running_rollout(cluster));
     let busy = ["upgraded", "reconfigured"].map(|participle| {
         match rollouts().filter(|rollout| crate::show::rollout_participle(rollout) == participle).count() {
@@ -280,7 +282,7 @@ fn sentence(known: &FleetView<'_>, problems: &[Problem], states: &BTreeMap<Strin
             clusters => format!(", {} being {participle}", pluralize(clusters, "cluster")),
         }
     });
-    format!("No problems: {} Ready{joining}, {servers}{}.", pluralize(ready, "machine"), busy.concat())
+    format!("No problems: {} Ready{joining}{servers}{}.", pluralize(ready, "machine"), busy.concat())
 }
 
 /// Formats a count with a pluralized noun, such as `1 server` or `3 servers`.

@@ -157,7 +157,9 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
             None
         }
         Some(_) => {
-            let why = format!("user {name} may not do this; `muster user list` shows each user's role");
+            let why = format!(
+                "user {name} may not do this; an administrator of the fleet can check its role and clusters with `muster user list`"
+            );
             Some(Status::permission_denied(why))
         }
         None => {

@@ -73,7 +73,7 @@ pub(crate) async fn apply(
 ) -> RpcResult<ApplyClusterResponse> {
     let is_preview = workers_only(server, &request);
     if is_preview && !request.get_ref().dry_run {
-        let why = "without it, a cluster file can only be compared: `muster cluster diff`";
+        let why = "applying a cluster file, unlike `muster cluster diff`, changes the cluster";
         return Err(propose_status(muster_state::Refusal::NeedsAdministrator(why.into()).into()));
     }
     let files = take_contents(request.get_mut().manifests.as_mut());

@@ -35,7 +35,10 @@ pub(crate) struct NextGenerations {
 /// Returns [`OperationError::Invalid`] otherwise.
 fn check_contents(spec: &ClusterSpec, contents: &Contents) -> Result<(), OperationError> {
     let problem = if let Some(file) = spec.files.iter().find(|file| !contents.contains_key(&file.path)) {
-        format!("the request has no content for {}: send it with `muster cluster apply`", file.path)
+        format!(
+            "the request has no content for {}: set its `source` to a local file, and run `muster cluster apply`",
+            file.path
+        )
     } else if contents.len() > spec.files.len() {
         "the request has content for a file that the spec does not list".to_owned()
     } else if contents.values().map(|content| content.len()).sum::<usize>() > FILES_BYTES_MAX {

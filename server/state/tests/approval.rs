@@ -37,6 +37,16 @@ fn name_suggested_for_a_pending_machine_is_cleared_when_the_spec_no_longer_lists
 }
 
 #[test]
+fn machine_that_two_clusters_select_is_suggested_for_neither() {
+    let mut world = World::new();
+    world.done(world::create("c2"));
+    let mut machine = enrol(1, None);
+    machine.facts.serial = "rack-7".into();
+    let node = world.done(machine).node;
+    assert_eq!(world.state.named_for(world.node(&node)), None);
+}
+
+#[test]
 fn approval_without_a_name_takes_the_name_from_the_current_cluster_spec() {
     let mut world = World::new();
     let mut machine = enrol(1, None);

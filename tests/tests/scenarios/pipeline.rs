@@ -96,6 +96,10 @@ fn apply_with_an_outdated_resource_version_changes_nothing() -> Result<()> {
         "{error}"
     );
     ensure!(server.json(&["cluster", "apply", "-f", &file, "--resource-version", &second])?["outcome"] == "configured");
+    // A new cluster of the same name has other versions.
+    server.done(&["cluster", "delete", "prod", "--yes"])?;
+    let file = write_file(&server, "hunter2")?;
+    ensure!(version(server.json(&["cluster", "apply", "-f", &file])?)? != first);
     Ok(())
 }
 
@@ -226,6 +230,7 @@ fn tokens_go_to_files_and_deletes_can_ignore_what_is_missing() -> Result<()> {
         };
         assert_eq!((code("--yes")?, code("--yes --ignore-not-found")?), (4, 0), "{command}");
     }
+    assert_eq!(server.muster(&["node", "remove", "n1", "--cluster=misspelt", "--yes", "--ignore-not-found"])?.code, 4);
     Ok(())
 }
 

@@ -233,3 +233,32 @@ fn cluster_administrator_manages_its_cluster_and_sees_only_it_in_the_dashboard()
     ensure!(server.muster(&["user", "revoke", "server-1", "--force", "--yes"])?.code == 3);
     Ok(())
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn cluster_administrator_cannot_take_the_hardware_of_another_clusters_node() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let team = server.home().join("team.toml");
+    let mut machines = two_clusters(&server, &team)?;
+    let as_team = |args: &[&str]| server.muster(&[args, &["--config", &team.to_string_lossy()]].concat());
+    let token = as_team(&["token", "create", "--pool=w", "-q"])?.stdout;
+    machines[1].kill()?;
+    let mut copy = server.machine("copy")?.with_hardware_of(&machines[1]);
+    copy.run(&server.endpoint()?, Some(token.trim()), &[])?;
+    let fingerprint = copy.wait_for_fingerprint()?;
+    let id = eventually("the copy is pending", MEDIUM_TIMEOUT, || {
+        let nodes = server.json(&["get", "nodes"]).map_err(|error| format!("{error:#}"))?;
+        let copy = nodes["items"].as_array().into_iter().flatten().find(|it| it["keyFingerprint"] == *fingerprint);
+        copy.and_then(|it| it["id"].as_str()).map(str::to_owned).ok_or_else(|| nodes.to_string())
+    })?;
+    let assert_refused = |option| {
+        let place = ["--cluster=own", "--pool=w", "--name=w1", "--fingerprint", &fingerprint, "--force", "--yes"];
+        let approval = as_team(&[&["node", "approve", &id, option], &place[..]].concat())?;
+        ensure!(approval.code != 0 && approval.stderr.contains("outside your clusters"), "{approval:?}");
+        Ok(())
+    };
+    assert_refused("--replace")?;
+    // The approval would clear the record that keeps the removed machine out.
+    server.done(&["node", "remove", "victim-cp", "--forget", "--force", "--yes"])?;
+    assert_refused("--alongside")
+}

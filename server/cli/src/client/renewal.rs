@@ -39,7 +39,7 @@ pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Fa
     Err(Failure::new(Exit::NotAllowed, why).with_next(format!(
         "have an administrator, or someone on a server host, recreate your user: muster user revoke {name}, \
          then muster user add {name} --role ROLE --to FOLDER; then, here: muster context add NAME FOLDER \
-         --replace"
+         --replace; for a credentials file, use --to-file FILE instead"
     )))
 }
 

@@ -14,7 +14,9 @@ use crate::exit::{Exit, Failure, optional};
 use crate::show;
 
 pub(crate) async fn run(args: &DeleteClusterArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let Some(cluster) = optional(session.cluster(&args.name).await, args.ignore_not_found)? else { return Ok(()) };
+    let Some(cluster) = optional(session.cluster(&args.name).await, args.ignore_not_found, console)? else {
+        return Ok(());
+    };
     let name = plain(&show::cluster_name(&cluster));
     let of_nodes = ListNodesRequest { cluster: show::cluster_name(&cluster), ..ListNodesRequest::default() };
     let nodes = session.call(async |client| client.nodes().list_nodes(of_nodes.clone()).await).await?.items;

@@ -187,6 +187,7 @@ async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console)
     let request = ListUsersRequest { grants_of: args.name.clone(), ..Default::default() };
     let listed = session.call(async |client| client.users().list_users(request.clone()).await).await?;
     if args.ignore_not_found && listed.items.iter().all(|user| user.name != args.name) {
+        console.info(&format!("Skipped: there is no user {:?}.", args.name));
         return Ok(());
     }
     let before = listed.items.into_iter().flat_map(|user| user.grants);

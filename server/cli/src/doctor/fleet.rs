@@ -154,7 +154,12 @@ impl Fleet {
         if let Some(left) = left.filter(|left| *left < USER_SOON_S) {
             let what = format!("your certificate expires in {}", span(left.unsigned_abs()));
             let why = "servers reject an expired certificate; other commands normally renew it long before then";
-            findings.push(Finding::warning("context", what, why, "muster user renew"));
+            findings.push(Finding::warning(
+                "context",
+                what,
+                why,
+                "muster user renew; a user that was added with --ttl or --to-file must be added again instead",
+            ));
         }
         if self.user.key_is_open {
             let key = self.user.key.display();

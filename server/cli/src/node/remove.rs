@@ -37,8 +37,12 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     let mut names = args.nodes;
     if args.ignore_not_found {
+        // A misspelt cluster must not make its nodes look removed.
+        if let Some(cluster) = cluster {
+            session.cluster(cluster).await?;
+        }
         for name in std::mem::take(&mut names) {
-            names.extend(optional(session.node(&name, cluster).await, true)?.map(|_| name));
+            names.extend(optional(session.node(&name, cluster).await, true, console)?.map(|_| name));
         }
         if names.is_empty() {
             return Ok(Exit::Done);

@@ -114,7 +114,9 @@ pub(crate) async fn run(
 
 /// Returns a value that changes with the cluster's spec, files and manifests.
 pub(crate) fn resource_version(cluster: &Cluster) -> String {
-    format!("{}.{}", cluster.revision, cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision))
+    let manifests = cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision);
+    // A cluster that is created again under the same name counts from 1 again.
+    format!("{}.{}.{manifests}", cluster.id, cluster.revision)
 }
 
 fn check_resource_version(

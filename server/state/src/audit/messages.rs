@@ -30,6 +30,8 @@ messages! {
     snapshot_with_keys(number, cluster) = "etcd snapshot {number} and the keys of cluster {cluster}";
     server(server) = "server {server}";
     user_with_role(name, role, key) = "user {name} ({role}) with key {key}";
+    with_lifetime(user, seconds) = "{user}, valid for {seconds} s";
+    replaced_node_tokens() = "the tokens of nodes that have not enrolled are replaced";
     limited_to(user, clusters) = "{user}, limited to the clusters {clusters}";
     with_changes(cluster, changes) = "{cluster}: {changes}";
     changed_field(path, old, new) = "{path}: {old} → {new}";

@@ -46,6 +46,8 @@ impl AddUser {
     /// Describes the user for the audit log.
     pub(crate) fn describe(&self, state: &State) -> Message {
         let user = msg::user_with_role(&self.name, &self.role, &self.key);
+        let seconds = self.expires_ms.map(|at| at.saturating_sub(state.now_ms).div_ceil(1000));
+        let user = seconds.into_iter().fold(user, |user, seconds| msg::with_lifetime(&user, &seconds));
         if self.scope.is_fleet() { user } else { msg::limited_to(&user, &Message::list(self.scope.names(state))) }
     }
 

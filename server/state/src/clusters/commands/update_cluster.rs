@@ -53,7 +53,11 @@ impl UpdateCluster {
             Some((old, new)) => msg::changed_field(&clip(&path), &clip(&old), &clip(&new)),
             None => msg::reordered_field(&clip(&path)),
         });
-        let changes: Vec<_> = files.map(|file| msg::new_file_content(&file.path)).chain(fields).collect();
+        let changes: Vec<_> = files
+            .map(|file| msg::new_file_content(&file.path))
+            .chain(fields)
+            .chain(self.tokens.replace.then(msg::replaced_node_tokens))
+            .collect();
         if changes.is_empty() { target } else { msg::with_changes(&target, &crate::Message::list(changes)) }
     }
 
