@@ -2,6 +2,7 @@
 
 mod disk;
 mod machine;
+mod output_cache;
 mod process;
 mod proxy;
 mod sockets;
@@ -410,6 +411,12 @@ pub trait Host: Send + Sync + 'static {
 
     /// Runs a command to completion. On timeout or cancellation, its whole process group is killed.
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output>;
+
+    /// Runs a command whose output depends only on its binary, such as `kubeadm version`, or returns
+    /// the output of an earlier run of the same binary.
+    async fn run_cached(&self, call: Call) -> io::Result<Output> {
+        self.run(call, &mut |_| {}).await
+    }
 
     /// Returns whether a kubeadm or package manager process started by [`Self::run`] is still
     /// running.

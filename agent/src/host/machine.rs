@@ -16,6 +16,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::api::{self, Request, Response};
 use crate::etcd::{self, EtcdError};
+use crate::host::output_cache::{OutputCache, is_cacheable};
 use crate::host::{
     Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, change_hash, disk,
     process, sockets, static_pods,
@@ -53,6 +54,7 @@ pub struct Machine {
     shutdown: CancellationToken,
     /// Counts the running kubeadm and package manager calls.
     critical: TaskTracker,
+    outputs: OutputCache,
 }
 
 impl Machine {
@@ -61,7 +63,8 @@ impl Machine {
     pub fn new(root: PathBuf, search: &str, tag: String) -> Self {
         let named = search.split(':').filter(|dir| dir.starts_with('/'));
         let dirs = named.chain(FALLBACK_PATH_DIRS.iter().copied()).map(PathBuf::from).collect();
-        Self { root, dirs, tag, proxy: None, shutdown: CancellationToken::new(), critical: TaskTracker::new() }
+        let (shutdown, critical) = (CancellationToken::new(), TaskTracker::new());
+        Self { root, dirs, tag, proxy: None, shutdown, critical, outputs: OutputCache::default() }
     }
 
     /// Sets the token that is cancelled when the agent is asked to stop.
@@ -395,6 +398,15 @@ impl Host for Machine {
             output.exit = Exit::Stopped;
         }
         Ok(output)
+    }
+
+    async fn run_cached(&self, call: Call) -> io::Result<Output> {
+        let run = |call| async move { self.run(call, &mut |_| {}).await };
+        if !self.find(call.program).is_some_and(|path| is_cacheable(&self.resolve(&path.to_string_lossy()))) {
+            return run(call).await;
+        }
+        let stamp = self.program_stamp(call.program);
+        self.outputs.get_or_run(call, stamp, run).await
     }
 
     fn has_critical_child(&self) -> bool {

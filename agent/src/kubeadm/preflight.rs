@@ -56,10 +56,10 @@ impl Kubeadm {
         let requirements = received.clone().unwrap_or_default();
         let own_port = Some(requirements.api_port).filter(|port| *port != 0 && !PORTS.contains(port));
         let (kubeadm_version, kubelet, kubectl, join_help) = tokio::join!(
-            first_line(host, "kubeadm", KUBEADM_VERSION),
-            first_line(host, "kubelet", &["--version"]),
-            first_line(host, "kubectl", &["version", "--client"]),
-            output(host, "kubeadm", &["join", "--help"]),
+            version_line(host, "kubeadm", KUBEADM_VERSION),
+            version_line(host, "kubelet", &["--version"]),
+            version_line(host, "kubectl", &["version", "--client"]),
+            cached_output(host, "kubeadm", &["join", "--help"]),
         );
         let mut report = Preflight {
             kubeadm_version,
@@ -320,6 +320,16 @@ pub(crate) async fn output(host: &dyn Host, program: &'static str, arguments: &[
         Ok(output) if output.succeeded() => output.stdout,
         _ => Vec::new(),
     }
+}
+
+/// Returns what [`output`] would, for a command whose output depends only on the binary.
+pub(super) async fn cached_output(host: &dyn Host, program: &'static str, arguments: &[&str]) -> Vec<String> {
+    let output = host.run_cached(mk_call(program, arguments)).await;
+    output.ok().filter(crate::host::Output::succeeded).map(|output| output.stdout).unwrap_or_default()
+}
+
+async fn version_line(host: &dyn Host, program: &'static str, arguments: &[&str]) -> String {
+    cached_output(host, program, arguments).await.first().map(|line| line.trim().to_owned()).unwrap_or_default()
 }
 
 fn mk_call(program: &'static str, arguments: &[&str]) -> Call {

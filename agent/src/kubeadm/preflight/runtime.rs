@@ -1,6 +1,6 @@
 //! Detects the container runtime that the kubelet will use, and checks that it serves the CRI.
 
-use super::{first_line, read};
+use super::{read, version_line};
 use crate::host::Host;
 use crate::kubeadm::logs;
 use crate::preflight::{Finding, Preflight, Requirements};
@@ -63,7 +63,7 @@ pub(super) async fn inspect(host: &dyn Host, requirements: &Requirements, report
 }
 
 async fn version(host: &dyn Host, program: &'static str) -> String {
-    let line = first_line(host, program, &["--version"]).await;
+    let line = version_line(host, program, &["--version"]).await;
     let mut words = line.split_whitespace().map(|word| word.trim_start_matches('v'));
     words
         .find(|word| word.starts_with(|c: char| c.is_ascii_digit()) && word.contains('.'))
