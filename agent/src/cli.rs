@@ -4,7 +4,7 @@ mod commands;
 mod console;
 mod environment;
 pub mod firmware;
-mod install;
+pub(crate) mod install;
 mod root;
 mod sources;
 

@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::artifact::FileSource;
 use crate::client::kubelet_signer::KubeletSigner;
 use crate::etcd_backup::upload::Upload;
 use crate::host::SharedHost;
@@ -71,12 +72,13 @@ pub struct JobReporter {
     events: mpsc::Sender<JobEvent>,
     upload: Option<Arc<Upload>>,
     signer: Option<Arc<dyn KubeletSigner>>,
+    file_source: Option<Arc<dyn FileSource>>,
 }
 
 impl JobReporter {
     /// Creates the reporter for the job `key` and starts measuring the job's elapsed time.
     pub fn new(key: Key, events: mpsc::Sender<JobEvent>) -> Self {
-        Self { key, started_at: Instant::now(), events, upload: None, signer: None }
+        Self { key, started_at: Instant::now(), events, upload: None, signer: None, file_source: None }
     }
 
     /// Adds the server connection for a job that uploads or downloads an etcd snapshot.
@@ -89,6 +91,16 @@ impl JobReporter {
     #[must_use]
     pub fn with_signer(self, signer: Option<Arc<dyn KubeletSigner>>) -> Self {
         Self { signer, ..self }
+    }
+
+    /// Adds the servers from which the job downloads the files of bundles and OS images.
+    pub(crate) fn with_file_source(self, source: Arc<dyn FileSource>) -> Self {
+        Self { file_source: Some(source), ..self }
+    }
+
+    /// Returns the servers from which the job downloads files, if it runs in a session.
+    pub(crate) fn file_source(&self) -> Option<&dyn FileSource> {
+        self.file_source.as_deref()
     }
 
     /// Returns the client that requests kubelet certificates, or `None` if no server was connected

@@ -2,6 +2,7 @@
 //! to look up the machine, but never to authenticate it, because they can be forged.
 
 mod cmdline;
+pub(crate) mod disks;
 mod network;
 mod ports;
 mod smbios;
@@ -27,7 +28,8 @@ pub struct Sources {
     pub net: PathBuf,
     /// The procfs mount point, normally `/proc`.
     pub proc: PathBuf,
-    /// The root file system, whose virtual IPs do not count as the machine's addresses.
+    /// The root file system, whose virtual IPs do not count as the machine's addresses. Disks are read
+    /// from its `/sys`.
     pub root: PathBuf,
 }
 
@@ -54,7 +56,8 @@ impl Sources {
 /// Reads the machine's facts. Never fails: a fact that cannot be read is left empty.
 pub fn read(sources: &Sources) -> Facts {
     let boot_mac = KernelArguments::read(&sources.proc).boot_mac().unwrap_or_default();
-    Facts {
+    let facts = Facts {
+        runs_from_memory: crate::identity::is_ephemeral(&sources.root),
         macs: ports::macs(&sources.net, &boot_mac),
         boot_mac,
         machine_id: machine_id(sources),
@@ -62,6 +65,20 @@ pub fn read(sources: &Sources) -> Facts {
         addresses: network::addresses(&sources.proc, &crate::virtual_ip::stored_addresses(&sources.root)),
         architecture: std::env::consts::ARCH.to_owned(),
         ..smbios::read(&sources.dmi, &sources.device_tree)
+    };
+    with_resources(sources, facts)
+}
+
+/// Returns `facts` with the machine's current CPUs, memory and disks, which can change while it runs.
+pub(crate) fn with_resources(sources: &Sources, facts: Facts) -> Facts {
+    let read = |name| std::fs::read_to_string(sources.proc.join(name)).unwrap_or_default();
+    let is_cpu = |line: &&str| line.strip_prefix("cpu").is_some_and(|rest| !rest.starts_with(' '));
+    let kibibytes = |line: &str| line.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<u64>().ok();
+    Facts {
+        cpus: u32::try_from(read("stat").lines().filter(is_cpu).count()).unwrap_or(u32::MAX),
+        memory_mib: read("meminfo").lines().find_map(kibibytes).unwrap_or_default() / 1024,
+        disks: disks::bounded(disks::read(&sources.root)),
+        ..facts
     }
 }
 
@@ -145,6 +162,15 @@ mod tests {
         let facts = read(&sources);
         assert_eq!((facts.uuid.as_str(), facts.dropped.len()), ("", 0));
         assert!(!facts.hostname.is_empty() && !facts.architecture.is_empty());
+    }
+
+    #[test]
+    fn cpus_and_memory_are_read_from_procfs() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("stat"), "cpu  9 9\ncpu0 4 4\ncpu2 5 5\nctxt 7\n").unwrap();
+        std::fs::write(dir.path().join("meminfo"), "MemTotal:        8148012 kB\nMemFree: 1024 kB\n").unwrap();
+        let facts = read(&Sources { proc: dir.path().into(), ..Sources::new(dir.path(), dir.path()) });
+        assert_eq!((facts.cpus, facts.memory_mib), (2, 7957));
     }
 
     #[test]

@@ -147,6 +147,15 @@ pub enum ImageState {
     WrongArchitecture(String),
 }
 
+/// Whether the kubelet's garbage collection must keep an image.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ImagePin {
+    /// The runtime's ID of the image, such as `sha256:…`. Empty if the image is absent.
+    pub id: String,
+    /// Whether the runtime reports the image as pinned.
+    pub is_pinned: bool,
+}
+
 /// The process of one of kubeadm's static Pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodProcess {
@@ -336,6 +345,11 @@ pub trait Host: Send + Sync + 'static {
     /// Checks whether the container runtime at this socket has the image for this machine's
     /// architecture.
     async fn image_state(&self, _socket: &str, _image: &str) -> io::Result<ImageState> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// Asks the container runtime at this socket whether the image is pinned.
+    async fn image_pin(&self, _socket: &str, _image: &str) -> io::Result<ImagePin> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

@@ -35,6 +35,7 @@
 //! ```
 
 pub mod api;
+mod artifact;
 mod certificate_renewal;
 pub mod cli;
 pub mod client;
@@ -52,6 +53,7 @@ pub mod instruction;
 pub mod journal;
 pub mod kubeadm;
 mod maintenance;
+mod os_install;
 pub mod phase;
 pub mod preflight;
 pub mod report;

@@ -124,7 +124,9 @@ impl Decider {
             self.begin_attempt(&instruction, actions);
         }
         // A restore may wait 10 minutes for its control plane, and would delay the one that replaces it.
-        if let Some(ActiveJob::Running { key, kind: JobKind::Restore }) = &self.busy
+        // An install is withdrawn when its consent or the pool's settings no longer apply.
+        if let Some(ActiveJob::Running { key, kind }) = &self.busy
+            && (*kind == JobKind::Restore || kind.is_install())
             && instruction.step(key).is_none()
         {
             actions.push(Action::Cancel(key.clone()));

@@ -3,10 +3,12 @@
 
 mod actions;
 mod backoff;
+mod downloads;
 mod enrol;
 mod kubelet;
 mod lifecycle;
 mod link;
+mod os_install;
 mod prefetch;
 mod readiness;
 mod renew;
@@ -76,6 +78,8 @@ struct Session {
     agent: Agent,
     sealing: SealingPrivateKey,
     identity: Identity,
+    /// A copy of `identity` for the downloads of running jobs.
+    shared_identity: tokio::sync::watch::Sender<Identity>,
     phase: Decider,
     journal: JournalFile,
     preflight: Preflight,
@@ -110,6 +114,8 @@ struct Timers {
     clock_report_at: Instant,
     /// The time at which to reconnect to verify a newly announced root CA.
     root_check_at: Option<Instant>,
+    /// The earliest time at which to request a reboot into an installed system.
+    reboot_at: Instant,
     renew: renew::Schedule,
 }
 
@@ -123,6 +129,7 @@ impl Session {
         Ok(Self {
             sealing: agent.keyring.sealing()?,
             agent,
+            shared_identity: tokio::sync::watch::Sender::new(identity.clone()),
             identity,
             phase,
             journal,
@@ -148,6 +155,7 @@ impl Session {
                 preflight_at: Instant::now() + tick::PREFLIGHT_INTERVAL,
                 clock_report_at: Instant::now(),
                 root_check_at: None,
+                reboot_at: Instant::now(),
                 renew,
             },
         })
@@ -188,6 +196,7 @@ impl Session {
                     self.on_tick()?;
                 }
             }
+            self.share_identity();
             if self.may_exit() {
                 self.cancel_tasks().await;
                 self.send_goodbye_and_wait(false).await;
@@ -366,6 +375,11 @@ impl Session {
             }
             Event::KubeletDown(is_down) => {
                 self.on_kubelet(is_down);
+                Ok(())
+            }
+            // An installation has begun since the request. The old key stays valid until the new one is used.
+            Event::Renewed(Ok(_)) if !self.may_rotate_key() => {
+                self.clocks.renew.mark_failed();
                 Ok(())
             }
             Event::Renewed(Ok(identity)) => {

@@ -183,6 +183,14 @@ impl Settings {
         files::replace(&path, 0o600, text.as_bytes()).map_err(|source| KeyError::Disk { path, source })
     }
 
+    /// Returns `facts` with the machine's current CPUs, memory and disks.
+    pub(crate) fn refresh(&self, facts: Facts) -> Facts {
+        match &self.facts {
+            FactSource::Machine(sources) => crate::facts::with_resources(sources, facts),
+            FactSource::Given(_) => facts,
+        }
+    }
+
     /// Returns this machine's description for the server, such as its host name and serial number.
     /// It includes the requested role, name and labels.
     pub(crate) fn facts(&self) -> Facts {

@@ -6,7 +6,7 @@
 
 use std::{env, error::Error, path::PathBuf};
 
-const FILES: [&str; 11] = [
+const FILES: [&str; 12] = [
     "muster/enrolment/v1/enrolment.proto",
     "muster/join/v1/join.proto",
     "muster/admin/v1/cluster.proto",
@@ -16,6 +16,7 @@ const FILES: [&str; 11] = [
     "muster/admin/v1/server.proto",
     "muster/admin/v1/user.proto",
     "muster/admin/v1/fleet.proto",
+    "muster/admin/v1/artifact.proto",
     "muster/internal/raft/v1/raft.proto",
     "etcd/members.proto",
 ];

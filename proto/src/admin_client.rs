@@ -35,5 +35,6 @@ impl AdminClient {
         servers: server_service_client::ServerServiceClient,
         users: user_service_client::UserServiceClient,
         fleet: fleet_service_client::FleetServiceClient,
+        artifacts: artifact_service_client::ArtifactServiceClient,
     }
 }

@@ -43,13 +43,13 @@ impl ClusterSpec {
 }
 
 impl From<NamedFile> for UpgradeFile {
-    fn from(NamedFile { name, url, sha256, architecture, control_planes_only }: NamedFile) -> Self {
+    fn from(NamedFile { name, url, sha256, architecture, control_planes_only, size: _ }: NamedFile) -> Self {
         Self { name, url, sha256, architecture, control_planes_only }
     }
 }
 
 impl From<UpgradeFile> for NamedFile {
     fn from(UpgradeFile { name, url, sha256, architecture, control_planes_only }: UpgradeFile) -> Self {
-        Self { name, url, sha256, architecture, control_planes_only }
+        Self { name, url, sha256, architecture, control_planes_only, size: 0 }
     }
 }

@@ -2,7 +2,7 @@
 //! in `muster-cluster` (proto/cluster/tests/spec_proto.rs), so both have the same JSON form.
 
 use serde::{Serialize, de::DeserializeOwned};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::join::v1::step::Argument;
 
@@ -18,19 +18,32 @@ impl Argument {
     pub fn into_text(self) -> String {
         let (mut fields, wide): (_, &[&str]) = match self {
             Self::Text(text) => return text,
-            Self::Update(it) => (json!(it), &["generation"]),
+            Self::Update(it) => (json!(it), &["generation", "size"]),
+            Self::OsInstall(it) => (json!(it), &["size"]),
             Self::Restore(it) => (json!(it), &["id", "snapshot", "revision"]),
             Self::Renewal(it) => (json!(it), &["lifeMs"]),
             Self::Snapshot(it) => (json!(it), &[]),
             Self::Machine(it) => (json!(it), &[]),
             Self::VirtualIp(it) => (json!(it), &[]),
         };
-        // Protobuf's JSON mapping writes 64-bit integers as strings.
-        for name in wide {
-            if let Some(number) = fields[name].as_str().and_then(|text| text.parse::<u64>().ok()) {
-                fields[name] = number.into();
+        parse_integers(&mut fields, wide);
+        fields.to_string()
+    }
+}
+
+/// Converts the fields in `names` to numbers, at any depth. Protobuf's JSON mapping writes 64-bit
+/// integers as strings.
+fn parse_integers(value: &mut Value, names: &[&str]) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|item| parse_integers(item, names)),
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                match field.as_str().and_then(|text| text.parse::<u64>().ok()) {
+                    Some(number) if names.contains(&name.as_str()) => *field = number.into(),
+                    _ => parse_integers(field, names),
+                }
             }
         }
-        fields.to_string()
+        _ => {}
     }
 }

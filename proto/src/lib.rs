@@ -81,16 +81,23 @@ pub mod admin {
 
         use super::v1;
         pub use super::v1::{
-            cluster_service_server::ClusterService, fleet_service_server::FleetService, job_service_server::JobService,
-            node_service_server::NodeService, server_service_server::ServerService, token_service_server::TokenService,
-            user_service_server::UserService,
+            artifact_service_server::ArtifactService, cluster_service_server::ClusterService,
+            fleet_service_server::FleetService, job_service_server::JobService, node_service_server::NodeService,
+            server_service_server::ServerService, token_service_server::TokenService, user_service_server::UserService,
         };
 
         /// Returns the routes to all services of `server`. The limits are the sizes of one request and
         /// of one response, in bytes.
         pub fn routes<T>(server: T, request_max: usize, response_max: usize) -> Routes
         where
-            T: ClusterService + NodeService + TokenService + JobService + ServerService + UserService + FleetService,
+            T: ClusterService
+                + NodeService
+                + TokenService
+                + JobService
+                + ServerService
+                + UserService
+                + FleetService
+                + ArtifactService,
         {
             let server = Arc::new(server);
             macro_rules! route {
@@ -109,7 +116,8 @@ pub mod admin {
                 job_service_server::JobServiceServer,
                 server_service_server::ServerServiceServer,
                 user_service_server::UserServiceServer,
-                fleet_service_server::FleetServiceServer
+                fleet_service_server::FleetServiceServer,
+                artifact_service_server::ArtifactServiceServer
             )
         }
     }

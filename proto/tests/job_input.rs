@@ -6,6 +6,8 @@ use muster_cluster::{
     KeyAlgorithm, Role,
     certificates::RenewalSettings,
     drift::{Addon, MachineSettings},
+    enums::SoftwareSource,
+    install::OsInstall,
     maintenance::upgrade::{NamedFile, Target},
     release::repository::{PackageRepository, SigningKey},
     requirements::{Requirements, Stage},
@@ -29,9 +31,13 @@ where
 #[test]
 fn arguments_keep_large_numbers_and_defaults() {
     let signing_key = Some(SigningKey { url: "/key".into(), sha256: String::new() });
+    let file = NamedFile { name: "1".into(), size: 1 << 40, control_planes_only: true, ..NamedFile::default() };
+    let install = OsInstall { image: file.clone(), wipe: "7".into(), ..OsInstall::default() };
+    assert_round_trip(Argument::OsInstall, &[install, OsInstall::default()]);
     let target = Target {
+        software: Some(SoftwareSource::Bundle),
         generation: u64::MAX,
-        files: vec![NamedFile { name: "kubeadm".into(), control_planes_only: true, ..NamedFile::default() }],
+        files: vec![file, NamedFile::default()],
         package_repository: Some(PackageRepository { url: "/{minor}".into(), signing_key }),
         excluded: vec![Addon::Dns],
         ..Target::default()

@@ -180,6 +180,7 @@ async fn load_identity(
         releases: Releases::default(),
         simulator: &crate::simulator::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
+        artifacts: crate::artifacts::Store::new(&config.server.data_dir, config.snapshots.min_free_mib),
         sign_in: None,
         stopping: shutdown.clone(),
     };
@@ -352,6 +353,7 @@ impl Running {
         self.spawn(log::run_writer(server.clone()));
         self.spawn(etcd_backup::hourly(server.clone()));
         self.spawn(etcd_backup::keep(server.clone()));
+        self.spawn(crate::artifacts::reconcile(server.clone()));
         self.spawn(background::take_backups(server.clone(), config.backups.clone()));
         self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));

@@ -1,13 +1,17 @@
-//! Serves agent binaries and iPXE scripts over plain HTTP for network boot. The responses contain
-//! no secrets and do not depend on which machines are enrolled.
+//! Serves agents, OS images and iPXE scripts over plain HTTP for network boot. The responses contain
+//! no secrets. Only `/boot/installed` depends on the enrolled machines: it tells any client whether
+//! Muster has installed the machine with a MAC address. That identifier is not authenticated, and
+//! selects only the boot device.
 //!
 //! The script carries the fleet's CA pin, with which the agent authenticates the server. Fetching
 //! the agent over plain HTTP adds no risk, because the kernel is fetched the same way. An agent
 //! downloaded after boot can be verified against the digest in `SHA256SUMS` or from `muster
 //! snippet`.
 
+mod images;
 mod script;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
@@ -62,9 +66,11 @@ impl BootPages {
         Router::new()
             .route("/boot", get(list))
             .route("/boot/", get(list))
+            .route("/boot/installed", get(installed))
             .route("/boot/ipxe", get(ipxe))
             .route("/boot/ipxe/", get(ipxe))
             .route("/boot/ipxe/{profile}", get(ipxe))
+            .route("/boot/images/{image}/{architecture}/{file}", get(images::file))
             .route("/boot/{release}/{file}", get(file))
             .route_layer(from_fn_with_state(self.clone(), voters_only))
             .with_state(self)
@@ -119,20 +125,33 @@ async fn ipxe(
     }
     let query: ScriptQuery = pairs.into_iter().collect();
     let script = Script { enrolment: server.urls().enrolment, boot: server.boot_urls(), pin: server.root_pin() };
-    let answer = match pages.1.get_or_init(Boot::default).profile(name.as_ref().map(|name| name.as_str())) {
+    let answer = match images::profile(server, pages.1.get_or_init(Boot::default), name.as_ref().map(|name| name.as_str())) {
         Some(profile) => script.answer(&profile, &query).map_err(|why| (StatusCode::BAD_REQUEST, why)),
         None => Err((
             StatusCode::NOT_FOUND,
-            "unknown boot profile: no matching [boot.profiles.NAME] in this server's settings".into(),
+            "unknown boot profile: no OS image has this name, and this server's settings have no such [boot.profiles.NAME]".into(),
         )),
     };
     let is_ipxe = headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"iPXE"));
     let script = match answer {
+        Ok(script) if server.store.read(muster_state::State::installs_operating_systems) => {
+            script::with_local_boot(&script)
+        }
         Ok(script) => script,
         Err((_, why)) if is_ipxe => script::error_script(&why),
         Err((status, why)) => return error_response(status, &why),
     };
     ([(header::CACHE_CONTROL, "no-store"), (header::CONTENT_TYPE, "text/plain; charset=utf-8")], script).into_response()
+}
+
+/// Tells the boot script whether the machine with the query's `mac` and `uuid` boots from its disk.
+async fn installed(State(pages): State<BootPages>, Query(query): Query<BTreeMap<String, String>>) -> Response {
+    let Some(server) = pages.0.get() else {
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, "this server is not ready yet; try another server");
+    };
+    let [mac, uuid] = ["mac", "uuid"].map(|name| query.get(name).map(String::as_str).unwrap_or_default());
+    let is_installed = server.store.read(|state| state.boots_from_disk(&mac.replace('-', ":"), uuid));
+    ([(header::CACHE_CONTROL, "no-store")], script::installed_script(is_installed)).into_response()
 }
 
 async fn file(
@@ -155,6 +174,11 @@ async fn file(
         return error_response(StatusCode::NOT_FOUND, &why);
     };
     download.mark_started();
+    serve_file(&path, request).await
+}
+
+/// Responds with the file at `path`, or with the requested range of it.
+async fn serve_file(path: &std::path::Path, request: Request) -> Response {
     // The error type is `Infallible`: failures are reported as HTTP statuses.
     match ServeFile::new(path).with_buf_chunk_size(CHUNK_BYTES).oneshot(request).await {
         Ok(answer) => answer.into_response(),

@@ -9,7 +9,7 @@ use muster_trust::{IdentityCell, Pin};
 use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
 
-use crate::etcd_backup;
+use crate::{artifacts, etcd_backup};
 use crate::{
     history::History,
     peers::Client,
@@ -22,6 +22,7 @@ use keyring::{Keyring, Keys};
 use urls::{UrlSettings, Urls};
 
 pub mod audit_rate_limit;
+pub(crate) mod files;
 pub mod keyring;
 pub mod sealed_secret;
 #[cfg(test)]
@@ -61,6 +62,8 @@ pub struct Server {
     pub releases: Releases,
     /// The etcd snapshots on this server's disk.
     pub snapshots: etcd_backup::Store,
+    /// The files of bundles and OS images on this server's disk.
+    pub artifacts: artifacts::Store,
     /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
     /// Simulates the API servers and etcd of clusters that consist of simulated machines.

@@ -30,6 +30,7 @@
 
 pub mod api;
 pub mod app;
+pub mod artifacts;
 pub mod audit;
 pub mod boot;
 pub mod certificate_renewal;

@@ -1,5 +1,5 @@
 #!/bin/bash
-# prepare.sh VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
+# prepare.sh [--mirror] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
 #
 #   debian/           Debian with systemd and containerd
 #   tools/            the registry, CoreDNS and two versions of etcd
@@ -10,6 +10,12 @@
 #   VERSION/apt/      an apt repository with kubeadm, kubelet and kubectl
 #   VERSION/images/   the images that kubeadm pulls, as archives
 #   VERSION/root/     the machine image: Debian with those packages installed and held
+#
+# --mirror adds what the tests of bundles need:
+#
+#   plain/            a machine image without Kubernetes, a container runtime, iptables or curl
+#   runtime/          containerd in two versions, runc and CNI plugins, in the layout of their GitHub releases
+#   VERSION/mirror/   those, crictl and the Kubernetes binaries, in the layout of github.com and dl.k8s.io
 #
 # Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, and etcd from Debian.
 # Binaries in $PROGRAMS/VERSION/ replace them: all seven of Kubernetes, etcd, or etcdutl.
@@ -22,6 +28,8 @@ LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 . "$PARTS/debian.sh"
 # shellcheck source=tests/lab/prepare/conda-forge.sh
 . "$PARTS/conda-forge.sh"
+# shellcheck source=tests/lab/prepare/mirror.sh
+. "$PARTS/mirror.sh"
 
 HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs iproute2 iptables jq mmdebstrap
   openssl procps python3 python3-yaml skopeo)
@@ -239,6 +247,19 @@ build_root() {
   printf '127.0.0.1 localhost\n::1 localhost\n' >etc/hosts
 }
 
+# Derives from a version's machine image, because the settings of the lab's machines are the same.
+build_plain() {
+  cp -al "$LAB/$VERSION/root/." .
+  rm -r etc var
+  cp -a "$LAB/$VERSION"/root/{etc,var} .
+  chroot . systemctl disable kubelet containerd
+  chroot . dpkg --purge --force-hold kubeadm kubelet kubectl containerd runc containernetworking-plugins iptables conntrack ethtool socat curl
+  rm -rf etc/{containerd,cni,kubernetes} etc/sysctl.d/kubernetes.conf usr/bin/crictl
+  : >etc/apt/sources.list
+}
+
+MIRROR=''
+[ "${1:-}" != --mirror ] || { MIRROR=yes; shift; }
 [ $# -gt 0 ] || die "name a Kubernetes version, such as: $0 1.34.3"
 [ "$(id -u)" = 0 ] || die "the lab requires root: sudo $0 $*"
 { [ "$(uname -m)" = x86_64 ] && [ -e /etc/debian_version ]; } || die "the lab requires Debian on x86_64"
@@ -265,4 +286,8 @@ for VERSION in "${@#v}"; do
   REGISTRY=$(sed -n '1s|/.*||p' "$LAB/$VERSION/images/names")
   stage tls build_tls "$REGISTRY"
   stage "$VERSION/root" build_root "$(built tls "$VERSION/apt")" "$(digest root crictl)"
+  [ -n "$MIRROR" ] || continue
+  stage plain build_plain "$(built debian tls)" "$(digest root)" "$(declare -f build_root)"
+  stage runtime build_runtime "$(built debian)" "$NEXT_RELEASE" "$(digest mirror.sh)"
+  stage "$VERSION/mirror" build_mirror "$(built runtime "$VERSION/bin")" "$(digest crictl)"
 done

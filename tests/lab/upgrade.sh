@@ -56,22 +56,13 @@ packages() {
   upgrade_from_packages
 }
 repository() {
-  command -v gpg >/dev/null || die "gpg is missing: apt-get install gpg gpg-agent"
-  local directory=$WORK/repository/v${TO%.*}/deb key sources
-  mkdir -p "$directory"; mkdir -m 700 "$WORK/gnupg"
-  ln -s "$NEXT"/apt/* "$directory/"
-  sign() { gpg --homedir "$WORK/gnupg" --batch --quiet --pinentry-mode loopback --passphrase '' "$@" 8>&-; }
-  sign --quick-generate-key lab ed25519
-  sign --armor --export >"$WORK/repository/key.asc"
-  printf 'Date: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" "$(sha256sum <"$NEXT/apt/Packages" | cut -d' ' -f1)" "$(wc -c <"$NEXT/apt/Packages")" |
-    sign --clearsign >"$directory/InRelease"
-  gpgconf --homedir "$WORK/gnupg" --kill all
-  key="{ url: \"http://192.0.2.1:8000/key.asc\", sha256: \"$(sha256sum <"$WORK/repository/key.asc" | cut -d' ' -f1)\" }"
+  local sources
   cluster 1 1
-  background python3 -m http.server --bind 192.0.2.1 --directory "$WORK/repository" 8000 >"$WORK/files.log" 2>&1
+  serve_repository
+  sign_repository "$NEXT/apt" "$TO"
   check_fails "the plan is refused while the machines have no repository for v$TO" muster cluster upgrade lab --to "v$TO" --dry-run
   check_output 'n1.*n2|n2.*n1'
-  sed -i "s|^    version:.*|&\n    packageRepository: { url: \"http://192.0.2.1:8000/v{minor}/{format}/\", signingKey: $key }|" "$WORK/cluster.yaml"
+  sed -i "s|^    version:.*|&\n    packageRepository: $REPOSITORY|" "$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml"
   sources=$(node exec n2 sh -c 'grep -r . /etc/apt/sources.list*')
   upgrade_from_packages

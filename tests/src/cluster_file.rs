@@ -51,6 +51,13 @@ impl ClusterFile {
         self
     }
 
+    /// Makes the agent install the node software from `source` in the most recently added pool.
+    #[must_use]
+    pub fn with_software(mut self, source: &str) -> Self {
+        let _ = writeln!(self.pools, "      install: {{ software: {source} }}");
+        self
+    }
+
     /// Renders the cluster file as YAML.
     pub fn text(&self) -> String {
         let Self { name, pools } = self;

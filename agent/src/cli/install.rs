@@ -14,7 +14,7 @@ use muster_common::files;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, install_settings};
-use super::{InstallArgs, exit_with_message};
+use super::{EnrolmentArgs, InstallArgs, exit_with_message};
 use system::System;
 
 /// The path of the enrolment token file for the installed agent. Only root can read it.
@@ -34,13 +34,15 @@ const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
     let done = if args.next_root { install_into_next_root() } else { install(args) };
-    match done {
-        Ok(message) => exit_with_message(0, &message),
-        Err(InstallError::Settings(error)) => exit_with_message(error.exit_code(), &error.to_string()),
-        Err(InstallError::Disk(path, error)) => exit_with_message(1, &format!("{}: {error}", path.display())),
-        Err(InstallError::Service(why)) => exit_with_message(1, &why),
-        Err(InstallError::Unsupported(why)) => exit_with_message(3, &format!("nothing was installed: {why}")),
-    }
+    let (code, message) = done.map_or_else(InstallError::into_code_and_message, |message| (0, message));
+    exit_with_message(code, &message)
+}
+
+/// Installs `program` as the agent's service, without settings, in the system that is mounted at `root`.
+pub(crate) fn install_into_image(root: &Path, program: &Path) -> Result<(), String> {
+    let args = InstallArgs { told: EnrolmentArgs::default(), root: root.to_owned(), bin_dir: None, next_root: false };
+    let system = System { root, program, volume: &crate::host::volume };
+    install_into(&system, &args).map(drop).map_err(|error| error.into_code_and_message().1)
 }
 
 /// An installation error.
@@ -50,6 +52,17 @@ enum InstallError {
     Service(String),
     /// The target system is unsupported. Detected before anything is written.
     Unsupported(String),
+}
+
+impl InstallError {
+    fn into_code_and_message(self) -> (u8, String) {
+        match self {
+            Self::Settings(error) => (error.exit_code(), error.to_string()),
+            Self::Disk(path, error) => (1, format!("{}: {error}", path.display())),
+            Self::Service(why) => (1, why),
+            Self::Unsupported(why) => (3, format!("nothing was installed: {why}")),
+        }
+    }
 }
 
 /// Maps an I/O error to a failure at `path`.

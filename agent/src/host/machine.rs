@@ -18,8 +18,8 @@ use crate::api::{self, Request, Response};
 use crate::etcd::{self, EtcdError};
 use crate::host::output_cache::{OutputCache, is_cacheable};
 use crate::host::{
-    Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume, change_hash, disk,
-    process, sockets, static_pods,
+    Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume,
+    change_hash, disk, process, sockets, static_pods,
 };
 use crate::report::{EtcdMembers, Failure};
 use muster_common::files;
@@ -290,6 +290,10 @@ impl Host for Machine {
 
     async fn image_state(&self, socket: &str, image: &str) -> io::Result<ImageState> {
         sockets::image_state(&self.resolve(socket), image).await
+    }
+
+    async fn image_pin(&self, socket: &str, image: &str) -> io::Result<ImagePin> {
+        sockets::image_pin(&self.resolve(socket), image).await
     }
 
     async fn pull_image(&self, socket: &str, image: &str) -> io::Result<()> {

@@ -12,7 +12,7 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::Endpoint;
 use tonic::{Code, Request, Status};
 
-use super::ImageState;
+use super::{ImagePin, ImageState};
 
 /// The gRPC path of the CRI `Version` method, which is the first call that a kubelet makes
 /// (k8s.io/cri-api, `api.proto`).
@@ -95,6 +95,15 @@ struct ImageResponse {
     info: BTreeMap<String, String>,
 }
 
+/// The fields of the CRI's `Image` that describe its pin.
+#[derive(prost::Message)]
+struct PinnedImage {
+    #[prost(string, tag = "1")]
+    id: String,
+    #[prost(bool, tag = "8")]
+    pinned: bool,
+}
+
 /// The fields of `ListImagesResponse` that the agent uses.
 #[derive(prost::Message)]
 struct ImageList {
@@ -156,6 +165,13 @@ pub(super) async fn image_state(socket: &Path, name: &str) -> io::Result<ImageSt
         }
         _ => ImageState::Present,
     })
+}
+
+pub(super) async fn image_pin(socket: &Path, name: &str) -> io::Result<ImagePin> {
+    let answer =
+        call_image_service(socket, "/runtime.v1.ImageService/ImageStatus", (name, false), IMAGE_STATUS_TIMEOUT).await?;
+    let PinnedImage { id, pinned } = prost::Message::decode(answer.first.unwrap_or_default().as_slice())?;
+    Ok(ImagePin { id, is_pinned: pinned })
 }
 
 /// Returns this machine's architecture as OCI images name it.

@@ -98,6 +98,7 @@ impl Kubeadm {
             JobKind::LeaveControlPlane => Box::pin(self.leave_control_plane(&job, reporter)).await,
             JobKind::Decommission => Box::pin(self.decommission(&job, reporter)).await,
             JobKind::CheckVirtualIp => crate::virtual_ip::preflight::run_job(self.host.as_ref(), &job).await,
+            JobKind::InstallOs => Box::pin(crate::os_install::run(self, &job, reporter)).await,
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => self.renew_certificates(&job, reporter).await,
             JobKind::TakeSnapshot => {
@@ -110,7 +111,8 @@ impl Kubeadm {
             JobKind::DiscardRestore => Box::pin(self.discard_restore(&job, reporter)).await,
             JobKind::RestartKubelet => self.register_again(&job).await,
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
-            JobKind::CheckUpdate
+            JobKind::InstallSoftware
+            | JobKind::CheckUpdate
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd
             | JobKind::UpdateControlPlane

@@ -117,7 +117,7 @@ impl ImagePulls<'_> {
     }
 
     /// Flushes the file systems that hold the runtime's images.
-    pub(super) async fn flush(&self) -> io::Result<()> {
+    pub(crate) async fn flush(&self) -> io::Result<()> {
         let directories = self.host.image_directories(&self.socket).await?;
         self.host.sync_dirs(&directories.iter().map(String::as_str).collect::<Vec<_>>())
     }

@@ -326,7 +326,7 @@ pub(super) async fn last_kubelet_error(host: &dyn Host) -> String {
 
 /// Returns the container runtime's last fatal error, formatted as a suffix for a failure message.
 /// Returns an empty string if there is none.
-pub(super) async fn last_runtime_error(host: &dyn Host) -> String {
+pub(crate) async fn last_runtime_error(host: &dyn Host) -> String {
     last_fatal_error(host, &RUNTIMES, 0).await
 }
 

@@ -141,25 +141,34 @@ async fn trigger_reboot(host: &dyn Host, job: &Job, reporter: &JobReporter) -> J
         }
         sleep(POLL_INTERVAL).await;
     }
-    let (program, arguments) =
-        if host.has_program("systemctl") { ("systemctl", vec!["reboot".to_owned()]) } else { ("reboot", Vec::new()) };
     crate::virtual_ip::release(host, reporter).await;
     reporter.line("rebooting".to_owned());
-    let call = Call { program, arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
+    let output = match request_reboot(host, &job.stop).await {
+        Ok(output) => output,
+        Err(message) => return failed(Cause::Unknown, message),
+    };
+    sleep(SHUTDOWN_LIMIT).await;
+    let (seconds, advice) = (SHUTDOWN_LIMIT.as_secs(), "`systemd-inhibit --list` shows what is blocking it");
+    failed(
+        Cause::TimedOut,
+        format!("the machine is still running {seconds} s after the reboot command: {advice}. {output}"),
+    )
+}
+
+/// Asks the init system to reboot. Returns the command's output, or a message if it failed.
+pub(crate) async fn request_reboot(host: &dyn Host, stop: &CancellationToken) -> Result<String, String> {
+    let (program, arguments) =
+        if host.has_program("systemctl") { ("systemctl", vec!["reboot".to_owned()]) } else { ("reboot", Vec::new()) };
+    let call = Call { program, arguments, stdin: None, limit: CALL_LIMIT, stop: stop.clone() };
     let detail = match host.run(call, &mut |_| {}).await {
         Ok(output) => (output.exit, Scrubber::default().foreign_line(&output.lines.join(" "))),
         Err(error) => (Exit::Code(Some(1)), error.to_string()),
     };
     // The shutdown itself may kill the command with a signal.
     if matches!(detail.0, Exit::Code(Some(code)) if code != 0) {
-        return failed(Cause::Unknown, format!("{program} failed to reboot the machine: {}", detail.1));
+        return Err(format!("{program} failed to reboot the machine: {}", detail.1));
     }
-    sleep(SHUTDOWN_LIMIT).await;
-    let (seconds, advice) = (SHUTDOWN_LIMIT.as_secs(), "`systemd-inhibit --list` shows what is blocking it");
-    failed(
-        Cause::TimedOut,
-        format!("the machine is still running {seconds} s after the reboot command: {advice}. {}", detail.1),
-    )
+    Ok(detail.1)
 }
 
 /// Returns a fingerprint that changes when a reboot may have become required. Spawns no process.

@@ -5,17 +5,22 @@
 //! Both kinds of update take the same steps. [`render`] generates the new files, [`plan`] compares
 //! them with the node's, and [`transaction`] installs them, waits for the restarted components and
 //! rolls back if they fail. [`binaries`] and [`images`] fetch what a new version needs.
+//!
+//! The [`install`] job uses the same downloads, packages and imports before a machine joins.
 
+mod archives;
 mod binaries;
 pub(crate) mod certificates;
 mod check;
 pub(crate) mod checkpoint;
 mod control_plane;
-mod download_limit;
+pub(crate) mod download_limit;
 mod encryption;
 mod etcd;
 mod health;
 mod images;
+mod install;
+mod installed;
 pub(crate) mod kubeconfigs;
 mod kubelet;
 mod kubelet_flags;
@@ -25,6 +30,7 @@ mod packages;
 mod plan;
 pub(crate) mod render;
 mod restart;
+mod runtime;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transaction;
@@ -32,6 +38,7 @@ pub(crate) mod transaction;
 use std::io;
 use std::time::Duration;
 
+use muster_cluster::artifact::FROM_SERVERS;
 use muster_cluster::maintenance::upgrade::Target;
 use muster_cluster::release::VersionNumbers;
 use serde_json::Value;
@@ -123,7 +130,8 @@ fn parse(argument: &str) -> Result<Target, String> {
         return Err("expected a version such as v1.34.3".to_owned());
     }
     let invalid = target.files.iter().find(|file| {
-        let is_location = ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
+        let is_location =
+            file.url == FROM_SERVERS || ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));
         !(is_plain(&file.name) && is_location && hex::decode(&file.sha256).is_ok_and(|digest| digest.len() == 32))
     });
     match invalid {
@@ -176,7 +184,7 @@ pub(crate) async fn take_over(host: &dyn Host) {
 }
 
 impl Kubeadm {
-    /// Runs an update job. The job's argument is a JSON [`Target`].
+    /// Runs an update job or `install-software`. The job's argument is a JSON [`Target`].
     pub(crate) async fn upgrade(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let mut target = match parse(&job.argument) {
             Ok(target) => target,
@@ -192,7 +200,12 @@ impl Kubeadm {
             return Box::pin(upgrade.check_update()).await.map_or_else(|outcome| outcome, JobResult::Succeeded);
         }
         let outcome = Box::pin(upgrade.execute()).await;
-        if job.kind != JobKind::PrepareUpdate && outcome != Err(JobResult::Stopped) {
+        if job.kind == JobKind::InstallSoftware {
+            // The server would otherwise evaluate a preflight report from before the installation.
+            if outcome.is_ok() {
+                reporter.send_preflight(Box::pin(self.preflight(JoinProgress::default())).await).await;
+            }
+        } else if job.kind != JobKind::PrepareUpdate && outcome != Err(JobResult::Stopped) {
             // The server uses the versions and digests in this report to start the next job.
             reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
         }
@@ -214,12 +227,16 @@ impl Upgrade<'_> {
             )
             .await?;
         }
+        if self.is_install() {
+            self.check_not_member()?;
+        }
         take_over(self.host).await;
         // The staging directory may belong to a failed upgrade that is retried later.
         if self.is_upgrade() {
             self.open_stage()?;
         }
-        if self.job.kind != JobKind::PrepareUpdate {
+        if self.job.kind != JobKind::PrepareUpdate && !self.is_install() {
+            Box::pin(self.recover_runtime()).await?;
             Box::pin(self.resume_restart()).await?;
             Box::pin(self.resume_transaction()).await?;
         }
@@ -228,6 +245,7 @@ impl Upgrade<'_> {
             JobKind::PrepareUpdate | JobKind::UpdateControlPlane | JobKind::UpdateKubelet if !self.is_upgrade() => {
                 Box::pin(self.reconfigure()).await
             }
+            JobKind::InstallSoftware => Box::pin(self.install_software()).await,
             JobKind::UpdateKubeconfigs => Box::pin(self.update_kubeconfigs()).await,
             JobKind::PrepareUpdate => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
@@ -281,6 +299,7 @@ impl Upgrade<'_> {
         for scope in Scope::of_node(self.target.control_plane) {
             Box::pin(self.plan_upgrade(*scope, &maps)).await?;
         }
+        Box::pin(self.stage_runtime(&api::text(&maps.cluster["imageRepository"]))).await?;
         let mut images = self.target_images(&maps.cluster, &self.unused_addons().await?).await?;
         images.extend(self.image_of_etcd_step());
         self.ensure_images(&images).await?;
@@ -300,6 +319,7 @@ impl Upgrade<'_> {
     fn check_machine(&self) -> Result<(), JobResult> {
         if self.is_upgrade() {
             self.check_patches_exist(&self.target.patches)?;
+            self.check_sources()?;
         }
         if !self.host.has_program("systemctl") {
             let message = "the agent needs systemctl to restart the kubelet: upgrade this machine manually";

@@ -130,6 +130,7 @@ impl Session {
         let reporter = reporter.with_upload(has_snapshot.then(|| self.upload()).flatten());
         let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
+        let reporter = reporter.with_file_source(self.file_source());
         let work = async move {
             let outcome = executor.execute(job, &reporter).await;
             reporter.ended(outcome).await;

@@ -13,6 +13,7 @@ use crate::executor::Executor;
 use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::journal::{Journal, JournalError, JournalFile};
+use crate::os_install::Installer;
 use crate::session::{Session, SessionEnd, enrol};
 use crate::settings::Settings;
 use crate::state_lock::StateLock;
@@ -46,6 +47,11 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     let _lock = settings.exclusive.then_some(lock);
     let keyring = Keyring::open(&settings.state_dir)?;
     settings.save()?;
+    if let Executor::Kubeadm(kubeadm) = &executor
+        && let Some(installer) = Installer::new(kubeadm.host.as_ref(), &settings.state_dir)
+    {
+        Box::pin(installer.recover()).await;
+    }
     let device_key = DeviceKey::start(&settings.device_key);
     if keyring.identity()?.is_none() {
         // Derive the TPM key concurrently with reading facts, generating keys and connecting.

@@ -37,7 +37,8 @@ use crate::settings::Settings;
 use crate::state_lock::StateLock;
 use crate::url::ServerUrl;
 use crate::wire;
-use server_order::{ServerOrder, node_urls};
+use server_order::ServerOrder;
+pub(super) use server_order::node_urls;
 
 /// The maximum number of messages queued for sending to a server. If the queue fills up, the agent
 /// reconnects and resends its job reports.
@@ -286,7 +287,8 @@ impl Dial {
         let preflight = Preflight { unready_pods: self.unready_pods, ..preflight };
         let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
-        let mut hello = hello(facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
+        let facts = self.agent.settings.refresh(facts.clone());
+        let mut hello = hello(&facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
         hello.log_position = super::rollback_detection::stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
         Ok(Dialled {

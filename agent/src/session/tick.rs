@@ -55,6 +55,10 @@ impl Session {
         self.reconcile_virtual_ips(now);
         self.report_simulated_faults();
         self.report_clock(now);
+        self.reboot_into_installed_system(now);
+        if self.clocks.renew.is_due() && !self.may_rotate_key() {
+            self.clocks.renew.mark_failed();
+        }
         if self.clocks.renew.is_due()
             && let Some(link) = &self.link
         {

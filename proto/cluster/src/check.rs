@@ -87,6 +87,7 @@ impl ClusterSpec {
             faults.check(&format!("{field}.name"), check_label(&pool.name));
             faults.check_unique(&format!("{field}.name"), &pool.name, &mut pools, "pool");
             self.check_trust(pool, &field, &mut faults);
+            pool.install.check(&format!("{field}.install"), &mut faults);
             faults.check(&format!("{field}.kubelet"), check_integers(&pool.kubelet));
             if !matches!(pool.kubelet, Value::Null | Value::Object(_)) {
                 faults.add(&format!("{field}.kubelet"), "must be an object");
@@ -203,6 +204,13 @@ mod tests {
             (of_pool(json!({ "nodes": [{ "name": "w1", "address": "w1.rack" }] })), "spec.pools[0].nodes[0].address: "),
             (of_pool(json!({ "names": "{host}" })), "spec.pools[0].names: "),
             (of_pool(json!({ "match": { "mac": "52" } })), "spec.pools[0].match.mac: "),
+            (of_pool(json!({ "install": { "osImage": "Debian 13" } })), "spec.pools[0].install.osImage: "),
+            (of_pool(json!({ "install": { "disk": { "model": "*" } } })), "spec.pools[0].install.disk: "),
+            (
+                of_pool(json!({ "install": { "osImage": "a", "disk": { "minSize": "big" } } })),
+                "spec.pools[0].install.disk",
+            ),
+            (of_pool(json!({ "install": { "replaceRuntimeConfig": true } })), "spec.pools[0].install.replaceRun"),
             (of_kubernetes("podSubnet", "10.0.0.0"), "spec.kubernetes.podSubnet: "),
             (of_kubernetes("dnsDomain", "a..b"), "spec.kubernetes.dnsDomain: "),
             (error_text(json!({ "name": "p", "kubeadm": { "kubelet": [] } })).concat(), "spec.kubeadm.kubelet: "),

@@ -57,6 +57,14 @@ words! {
         Worker = "worker",
     }
 
+    /// The source from which the agent installs the container runtime and Kubernetes.
+    SoftwareSource {
+        /// The uploaded bundle of the cluster's Kubernetes version. Machines need no registry.
+        Bundle = "bundle",
+        /// The distribution's runtime packages, and the Kubernetes packages of `packageRepository`.
+        Packages = "packages",
+    }
+
     /// The way in which machines are admitted to a pool.
     #[derive(Default)]
     Admission {

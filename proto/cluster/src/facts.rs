@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::certificates::{CertificateKind, CertificateValidity};
 use crate::configuration::difference::Difference;
+use crate::install::disk::Disk;
 use crate::{Selector, claim, is_default};
 use Identifies::{As, Host, No};
 use fields::{Value, fields};
@@ -67,6 +68,14 @@ fields! {
         addresses: Vec<String> = ("Addresses", As("address")),
         /// The CPU architecture, such as `x86_64`.
         architecture: String = ("Architecture", No),
+        /// The number of logical CPUs that are online.
+        cpus: u32 = ("CPUs", No),
+        /// The memory that the kernel can use, in MiB.
+        memory_mib: u64 = ("Memory (MiB)", No),
+        /// The physical disks, sorted by name. A machine with very many reports only the first ones.
+        disks: Vec<Disk> = ("Disk", As("serial")),
+        /// Whether the root file system is in memory, as after a network boot.
+        runs_from_memory: bool = ("Root", No, "in memory"),
         /// The role requested on the agent's command line.
         wanted_role: String = ("Wants role", No),
         /// The node name requested on the agent's command line.

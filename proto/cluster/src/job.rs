@@ -77,6 +77,10 @@ pub enum JobKind {
     LeaveControlPlane,
     /// Resets a machine that is removed from its cluster, and deletes its Pod network's state.
     Decommission,
+    /// Installs the container runtime, kubeadm, the kubelet and their images before a join.
+    InstallSoftware,
+    /// Writes an OS image to a disk, copies the agent and its identity there, and reboots.
+    InstallOs,
 }
 
 /// The argument with which [`JobKind::LeaveControlPlane`] also removes the node's etcd member.
@@ -147,7 +151,7 @@ impl JobKind {
             Self::WaitReady => (JobScope::Join, 24 * 60),
             Self::ReconcileControlPlane | Self::ReconcileWorker => (JobScope::Cluster, 5),
             // Hundreds of machines may each download hundreds of MB from the same source.
-            Self::PrepareUpdate => (JobScope::Cluster, 60),
+            Self::PrepareUpdate | Self::InstallSoftware | Self::InstallOs => (JobScope::Cluster, 60),
             // A user waits for the plan that needs the result.
             Self::CheckUpdate | Self::CheckVirtualIp => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
@@ -242,6 +246,11 @@ impl JobKind {
     /// voting etcd member.
     pub const fn is_resumable(self) -> bool {
         matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole | Self::Restore)
+    }
+
+    /// Returns whether the job installs an operating system or the node software before a join.
+    pub const fn is_install(self) -> bool {
+        matches!(self, Self::InstallSoftware | Self::InstallOs)
     }
 
     /// Returns whether the job is part of a node's removal from its cluster.

@@ -28,6 +28,7 @@
 //! assert_eq!(spec.faults()[0].field, "spec.kubernetes.podSubnet");
 //! ```
 
+pub mod artifact;
 pub mod cause;
 pub mod certificates;
 pub mod check;
@@ -40,6 +41,7 @@ pub mod duration;
 pub mod enums;
 pub mod etcd;
 pub mod facts;
+pub mod install;
 pub mod inventory_validation;
 pub mod job;
 pub mod json;
@@ -188,6 +190,9 @@ pub struct Pool {
     /// root access can copy a key stored this way.
     #[serde(default, skip_serializing_if = "is_default")]
     pub firmware_keys: bool,
+    /// The operating system and the node software that the agent installs before a join.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub install: install::Install,
     /// The method by which control plane nodes receive the PKI.
     #[serde(default, skip_serializing_if = "is_default")]
     pub certificates: Certificates,
@@ -385,6 +390,7 @@ impl Pool {
             names: String::new(),
             nodes: Vec::new(),
             firmware_keys: false,
+            install: install::Install::default(),
             certificates: Certificates::default(),
             discovery: Discovery::default(),
             unsafe_skip_ca_verification: false,

@@ -7,6 +7,7 @@ pub mod repository;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    artifact::ArtifactKind,
     claim,
     maintenance::upgrade::{NamedFile, Survey},
 };
@@ -175,9 +176,12 @@ impl Release {
 
 fn fault(file: &NamedFile) -> Option<&'static str> {
     let is_word = |text: &str| claim::word(text) == text && !text.contains('/') && !text.starts_with(['-', '.']);
-    let is_known = ["kubeadm", "kubelet", "kubectl"].contains(&file.name.as_str()) || file.name.ends_with(".tar");
+    let is_known = ArtifactKind::Bundle.file_names().contains(&file.name.as_str()) || file.name.ends_with(".tar");
     if !is_known || !is_word(&file.name) {
-        return Some("its name must be kubeadm, kubelet or kubectl, or end in .tar");
+        return Some(
+            "its name must be kubeadm, kubelet, kubectl, containerd.tar.gz, runc, cni-plugins.tar.gz or \
+             crictl.tar.gz, or end in .tar",
+        );
     }
     location_fault(&file.url)
         .or_else(|| digest_fault(&file.sha256))
@@ -244,6 +248,7 @@ mod tests {
         assert_eq!([faults("../a.tar", "/a", 64), faults("sh", "/a", 64), faults("kubelet", "/a", 63)], [1, 1, 1]);
         assert_eq!([faults("kubelet", "https://me:pw@a/b", 64), faults("kubelet", "ftp://a", 64)], [1, 1]);
         assert_eq!(faults("kubelet", "https://a/b?token=c", 64), 1);
+        assert_eq!(["containerd.tar.gz", "runc", "other.tar.gz"].map(|name| faults(name, "/a", 64)), [0, 0, 1]);
     }
 
     #[test]

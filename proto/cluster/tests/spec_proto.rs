@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use muster_cluster::{certificates, drift, maintenance::upgrade, requirements, restore, virtual_ip};
+use muster_cluster::{certificates, drift, install, maintenance::upgrade, requirements, restore, virtual_ip};
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
@@ -127,6 +127,7 @@ fn input_proto_matches_the_job_inputs() {
     generator.subschema_for::<(
         certificates::RenewalSettings,
         drift::MachineSettings,
+        install::OsInstall,
         requirements::Requirements,
         restore::RestoreTarget,
         restore::SnapshotJob,

@@ -745,7 +745,8 @@ pub struct UpgradeRelease {
 /// A binary or image archive that machines download and verify by its digest.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UpgradeFile {
-    /// One of kubeadm, kubelet or kubectl, or the name of an image archive that ends in ".tar".
+    /// One of kubeadm, kubelet, kubectl, containerd.tar.gz, runc, cni-plugins.tar.gz or crictl.tar.gz,
+    /// or the name of an image archive that ends in ".tar".
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     /// An http:// or https:// URL, or an absolute path on the machines.
@@ -3164,6 +3165,12 @@ pub struct Node {
     /// The generation of the cluster's configuration that the node runs. 0 if it has reported none.
     #[prost(uint64, tag = "143")]
     pub configuration_generation: u64,
+    /// The stable ID of the disk whose data a user has agreed to destroy. Empty if there is none.
+    #[prost(string, tag = "144")]
+    pub wipe_disk: ::prost::alloc::string::String,
+    /// Whether Muster has installed the machine's operating system, so that it boots from its disk.
+    #[prost(bool, tag = "145")]
+    pub os_installed: bool,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -3190,6 +3197,8 @@ pub mod node {
         NotReady = 4,
         /// The container runtime has no network configuration. `message` suggests a fix.
         NoNetworkPlugin = 5,
+        /// An install job has failed, or cannot start until a user acts. `message` has the fix.
+        InstallFailing = 6,
     }
     impl HealthProblem {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -3203,6 +3212,7 @@ pub mod node {
                 Self::KubeletDown => "KubeletDown",
                 Self::NotReady => "NotReady",
                 Self::NoNetworkPlugin => "NoNetworkPlugin",
+                Self::InstallFailing => "InstallFailing",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -3213,6 +3223,7 @@ pub mod node {
                 "KubeletDown" => Some(Self::KubeletDown),
                 "NotReady" => Some(Self::NotReady),
                 "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
+                "InstallFailing" => Some(Self::InstallFailing),
                 _ => None,
             }
         }
@@ -3406,6 +3417,19 @@ pub struct NodeRequest {
     /// For ForgetNode, allow the removal of a cluster's only control plane node.
     #[prost(bool, tag = "4")]
     pub force: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WipeDiskRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub node: ::prost::alloc::string::String,
+    /// The disk's stable ID, from the node's facts. Empty cancels the consent.
+    #[prost(string, tag = "3")]
+    pub disk: ::prost::alloc::string::String,
+    /// The revision of the facts that the user saw. The consent is refused if it has changed.
+    #[prost(uint64, tag = "4")]
+    pub facts_revision: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemoveNodesRequest {
@@ -3818,6 +3842,29 @@ pub mod node_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.NodeService", "AdoptNode"));
             self.inner.unary(req, path, codec).await
         }
+        /// Allows the install-os job to destroy the data on one disk of a machine, or cancels that consent.
+        /// Fails if the machine may be an etcd member. See docs/provisioning/empty-rack.md.
+        pub async fn wipe_disk(
+            &mut self,
+            request: impl tonic::IntoRequest<super::WipeDiskRequest>,
+        ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.NodeService/WipeDisk",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.NodeService", "WipeDisk"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
         /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
         /// docs/clusters/drain-reboot.md.
@@ -3944,6 +3991,12 @@ pub mod node_service_server {
         async fn adopt_node(
             &self,
             request: tonic::Request<super::NodeRequest>,
+        ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
+        /// Allows the install-os job to destroy the data on one disk of a machine, or cancels that consent.
+        /// Fails if the machine may be an etcd member. See docs/provisioning/empty-rack.md.
+        async fn wipe_disk(
+            &self,
+            request: tonic::Request<super::WipeDiskRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
         /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
@@ -4512,6 +4565,51 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AdoptNodeSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.NodeService/WipeDisk" => {
+                    #[allow(non_camel_case_types)]
+                    struct WipeDiskSvc<T: NodeService>(pub Arc<T>);
+                    impl<
+                        T: NodeService,
+                    > tonic::server::UnaryService<super::WipeDiskRequest>
+                    for WipeDiskSvc<T> {
+                        type Response = super::Node;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::WipeDiskRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NodeService>::wipe_disk(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WipeDiskSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -10201,6 +10299,688 @@ pub mod fleet_service_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "muster.admin.v1.FleetService";
     impl<T> tonic::server::NamedService for FleetServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UploadArtifactFileRequest {
+    /// The SHA-256 of the whole file, as 64 lowercase hexadecimal digits.
+    #[prost(string, tag = "1")]
+    pub sha256: ::prost::alloc::string::String,
+    /// The size of the whole file in bytes, at most 16 GiB.
+    #[prost(uint64, tag = "2")]
+    pub size: u64,
+    /// The position of `data` in the file, in bytes.
+    #[prost(uint64, tag = "3")]
+    pub offset: u64,
+    /// At most 3 MiB.
+    #[prost(bytes = "vec", tag = "4")]
+    pub data: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UploadArtifactFileResponse {
+    /// The number of bytes that the server has. It equals the size once the digest is verified.
+    #[prost(uint64, tag = "1")]
+    pub offset: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AddArtifactRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The kind, name, architecture and files. The other fields are ignored.
+    #[prost(message, optional, tag = "2")]
+    pub artifact: ::core::option::Option<Artifact>,
+    /// Replace an artifact that has the same kind, name and architecture but other content.
+    #[prost(bool, tag = "3")]
+    pub replace: bool,
+    /// Only report whether the request would be accepted once the files are uploaded.
+    #[prost(bool, tag = "4")]
+    pub dry_run: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListArtifactsRequest {
+    /// Limits the list to one kind.
+    #[prost(enumeration = "artifact::Kind", tag = "1")]
+    pub kind: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ArtifactList {
+    /// The artifacts, sorted by kind, name and architecture.
+    #[prost(message, repeated, tag = "1")]
+    pub items: ::prost::alloc::vec::Vec<Artifact>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteArtifactRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(enumeration = "artifact::Kind", tag = "2")]
+    pub kind: i32,
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
+    /// Empty selects all architectures.
+    #[prost(string, tag = "4")]
+    pub architecture: ::prost::alloc::string::String,
+}
+/// A bundle or an OS image. Its kind, name and architecture identify it.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Artifact {
+    #[prost(enumeration = "artifact::Kind", tag = "1")]
+    pub kind: i32,
+    /// The Kubernetes version of a bundle, such as v1.34.3, or the DNS-1123 label of an OS image.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Either x86_64 or aarch64.
+    #[prost(string, tag = "3")]
+    pub architecture: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "4")]
+    pub files: ::prost::alloc::vec::Vec<ArtifactFile>,
+    /// The SHA-256 of the output of sha256sum for the files, sorted by name, in hexadecimal.
+    #[prost(string, tag = "5")]
+    pub digest: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "6")]
+    pub uploaded: ::core::option::Option<crate::Timestamp>,
+    /// The IDs of the servers that have all files. Empty after the fleet was restored from a backup,
+    /// until the artifact is uploaded again.
+    #[prost(uint64, repeated, tag = "7")]
+    pub servers: ::prost::alloc::vec::Vec<u64>,
+    /// The number of servers that should have the files.
+    #[prost(uint32, tag = "8")]
+    pub desired_servers: u32,
+}
+/// Nested message and enum types in `Artifact`.
+pub mod artifact {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Kind {
+        Unspecified = 0,
+        /// The binaries and container images of one Kubernetes version.
+        Bundle = 1,
+        /// A kernel, an initramfs and a disk image.
+        OsImage = 2,
+    }
+    impl Kind {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "Unspecified",
+                Self::Bundle => "Bundle",
+                Self::OsImage => "OsImage",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unspecified" => Some(Self::Unspecified),
+                "Bundle" => Some(Self::Bundle),
+                "OsImage" => Some(Self::OsImage),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ArtifactFile {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The SHA-256 of the content, as 64 lowercase hexadecimal digits.
+    #[prost(string, tag = "2")]
+    pub sha256: ::prost::alloc::string::String,
+    /// The size in bytes.
+    #[prost(uint64, tag = "3")]
+    pub size: u64,
+}
+/// Generated client implementations.
+pub mod artifact_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Bundles and OS images: sets of large files that the servers store and serve to machines. To add
+    /// one, upload each of its files and then call AddArtifact on the same server.
+    #[derive(Debug, Clone)]
+    pub struct ArtifactServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl ArtifactServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> ArtifactServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ArtifactServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            ArtifactServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Appends a chunk to a file on the called server, and returns the offset to continue from. A chunk
+        /// at another offset is ignored, so a call without data finds the point at which to resume. Fails
+        /// with DATA_LOSS and discards the file if it is complete and has another digest.
+        pub async fn upload_artifact_file(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UploadArtifactFileRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UploadArtifactFileResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ArtifactService/UploadArtifactFile",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "muster.admin.v1.ArtifactService",
+                        "UploadArtifactFile",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Records an artifact, after which the other servers copy its files. Does nothing if it exists
+        /// with the same content. Fails with the reason FilesMissing if the called server lacks a file.
+        pub async fn add_artifact(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AddArtifactRequest>,
+        ) -> std::result::Result<tonic::Response<super::Artifact>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ArtifactService/AddArtifact",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ArtifactService", "AddArtifact"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn list_artifacts(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListArtifactsRequest>,
+        ) -> std::result::Result<tonic::Response<super::ArtifactList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ArtifactService/ListArtifacts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ArtifactService", "ListArtifacts"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes an artifact and returns the deleted records. Fails while a pool or a rollout needs it.
+        pub async fn delete_artifact(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteArtifactRequest>,
+        ) -> std::result::Result<tonic::Response<super::ArtifactList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ArtifactService/DeleteArtifact",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ArtifactService", "DeleteArtifact"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod artifact_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with ArtifactServiceServer.
+    #[async_trait]
+    pub trait ArtifactService: std::marker::Send + std::marker::Sync + 'static {
+        /// Appends a chunk to a file on the called server, and returns the offset to continue from. A chunk
+        /// at another offset is ignored, so a call without data finds the point at which to resume. Fails
+        /// with DATA_LOSS and discards the file if it is complete and has another digest.
+        async fn upload_artifact_file(
+            &self,
+            request: tonic::Request<super::UploadArtifactFileRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UploadArtifactFileResponse>,
+            tonic::Status,
+        >;
+        /// Records an artifact, after which the other servers copy its files. Does nothing if it exists
+        /// with the same content. Fails with the reason FilesMissing if the called server lacks a file.
+        async fn add_artifact(
+            &self,
+            request: tonic::Request<super::AddArtifactRequest>,
+        ) -> std::result::Result<tonic::Response<super::Artifact>, tonic::Status>;
+        async fn list_artifacts(
+            &self,
+            request: tonic::Request<super::ListArtifactsRequest>,
+        ) -> std::result::Result<tonic::Response<super::ArtifactList>, tonic::Status>;
+        /// Deletes an artifact and returns the deleted records. Fails while a pool or a rollout needs it.
+        async fn delete_artifact(
+            &self,
+            request: tonic::Request<super::DeleteArtifactRequest>,
+        ) -> std::result::Result<tonic::Response<super::ArtifactList>, tonic::Status>;
+    }
+    /// Bundles and OS images: sets of large files that the servers store and serve to machines. To add
+    /// one, upload each of its files and then call AddArtifact on the same server.
+    #[derive(Debug)]
+    pub struct ArtifactServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> ArtifactServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for ArtifactServiceServer<T>
+    where
+        T: ArtifactService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/muster.admin.v1.ArtifactService/UploadArtifactFile" => {
+                    #[allow(non_camel_case_types)]
+                    struct UploadArtifactFileSvc<T: ArtifactService>(pub Arc<T>);
+                    impl<
+                        T: ArtifactService,
+                    > tonic::server::UnaryService<super::UploadArtifactFileRequest>
+                    for UploadArtifactFileSvc<T> {
+                        type Response = super::UploadArtifactFileResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UploadArtifactFileRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ArtifactService>::upload_artifact_file(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UploadArtifactFileSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ArtifactService/AddArtifact" => {
+                    #[allow(non_camel_case_types)]
+                    struct AddArtifactSvc<T: ArtifactService>(pub Arc<T>);
+                    impl<
+                        T: ArtifactService,
+                    > tonic::server::UnaryService<super::AddArtifactRequest>
+                    for AddArtifactSvc<T> {
+                        type Response = super::Artifact;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AddArtifactRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ArtifactService>::add_artifact(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AddArtifactSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ArtifactService/ListArtifacts" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListArtifactsSvc<T: ArtifactService>(pub Arc<T>);
+                    impl<
+                        T: ArtifactService,
+                    > tonic::server::UnaryService<super::ListArtifactsRequest>
+                    for ListArtifactsSvc<T> {
+                        type Response = super::ArtifactList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListArtifactsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ArtifactService>::list_artifacts(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListArtifactsSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ArtifactService/DeleteArtifact" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteArtifactSvc<T: ArtifactService>(pub Arc<T>);
+                    impl<
+                        T: ArtifactService,
+                    > tonic::server::UnaryService<super::DeleteArtifactRequest>
+                    for DeleteArtifactSvc<T> {
+                        type Response = super::ArtifactList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteArtifactRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ArtifactService>::delete_artifact(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteArtifactSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for ArtifactServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "muster.admin.v1.ArtifactService";
+    impl<T> tonic::server::NamedService for ArtifactServiceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

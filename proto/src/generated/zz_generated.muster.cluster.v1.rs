@@ -34,6 +34,22 @@ pub struct ClusterSpec {
     #[prost(message, repeated, tag = "9")]
     pub pools: ::prost::alloc::vec::Vec<Pool>,
 }
+/// Conditions on a disk, which must all hold. An empty selector matches every disk.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DiskSelector {
+    /// The maximum size, such as `1T` or `1Ti`.
+    #[prost(string, tag = "1")]
+    pub max_size: ::prost::alloc::string::String,
+    /// The minimum size, such as `200G` or `200Gi`.
+    #[prost(string, tag = "2")]
+    pub min_size: ::prost::alloc::string::String,
+    /// The model. `*` matches any text.
+    #[prost(string, tag = "3")]
+    pub model: ::prost::alloc::string::String,
+    /// The serial number. `*` matches any text.
+    #[prost(string, tag = "4")]
+    pub serial: ::prost::alloc::string::String,
+}
 /// The options of a drain, which match those of `kubectl drain`. DaemonSet Pods are always ignored.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DrainOptions {
@@ -74,6 +90,26 @@ pub struct HealthGate {
     /// The Pods that must be Ready, on whichever Node they run.
     #[prost(message, repeated, tag = "2")]
     pub pods: ::prost::alloc::vec::Vec<PodSelector>,
+}
+/// What the agent installs on a pool's machines after their approval.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Install {
+    /// The disk for `osImage`. Exactly one disk of each machine must match.
+    #[prost(message, optional, tag = "1")]
+    pub disk: ::core::option::Option<DiskSelector>,
+    /// The name of an uploaded OS image. Machines that run from memory write it to a disk, and reboot
+    /// from there.
+    #[prost(string, tag = "2")]
+    pub os_image: ::prost::alloc::string::String,
+    /// Whether the agent may replace a containerd configuration that it did not write. It keeps a
+    /// copy of the old file.
+    #[prost(bool, tag = "3")]
+    pub replace_runtime_config: bool,
+    /// The source of containerd, runc, the CNI plugins, kubeadm and the kubelet, for joins and
+    /// upgrades. If absent, the machines must already have them.
+    /// One of: bundle, packages.
+    #[prost(string, optional, tag = "4")]
+    pub software: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// User-supplied fields that are merged into the generated kubeadm configuration. Each is a JSON
 /// object or null.
@@ -265,6 +301,9 @@ pub struct Pool {
     /// Explicit opt-in to skipping CA verification. Required with `discovery: token-unsafe`.
     #[prost(bool, tag = "19")]
     pub unsafe_skip_ca_verification: bool,
+    /// The operating system and the node software that the agent installs before a join.
+    #[prost(message, optional, tag = "20")]
+    pub install: ::core::option::Option<Install>,
 }
 /// Selects machines by the hardware details that they report, such as a serial number or MAC
 /// address. A machine must match every field that is set.

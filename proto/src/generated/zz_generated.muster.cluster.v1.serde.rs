@@ -227,6 +227,150 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
         deserializer.deserialize_struct("muster.cluster.v1.ClusterSpec", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for DiskSelector {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.max_size.is_empty() {
+            len += 1;
+        }
+        if !self.min_size.is_empty() {
+            len += 1;
+        }
+        if !self.model.is_empty() {
+            len += 1;
+        }
+        if !self.serial.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.DiskSelector", len)?;
+        if !self.max_size.is_empty() {
+            struct_ser.serialize_field("maxSize", &self.max_size)?;
+        }
+        if !self.min_size.is_empty() {
+            struct_ser.serialize_field("minSize", &self.min_size)?;
+        }
+        if !self.model.is_empty() {
+            struct_ser.serialize_field("model", &self.model)?;
+        }
+        if !self.serial.is_empty() {
+            struct_ser.serialize_field("serial", &self.serial)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DiskSelector {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "max_size",
+            "maxSize",
+            "min_size",
+            "minSize",
+            "model",
+            "serial",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            MaxSize,
+            MinSize,
+            Model,
+            Serial,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "maxSize" | "max_size" => Ok(GeneratedField::MaxSize),
+                            "minSize" | "min_size" => Ok(GeneratedField::MinSize),
+                            "model" => Ok(GeneratedField::Model),
+                            "serial" => Ok(GeneratedField::Serial),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DiskSelector;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.DiskSelector")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DiskSelector, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut max_size__ = None;
+                let mut min_size__ = None;
+                let mut model__ = None;
+                let mut serial__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::MaxSize => {
+                            if max_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maxSize"));
+                            }
+                            max_size__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::MinSize => {
+                            if min_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("minSize"));
+                            }
+                            min_size__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Model => {
+                            if model__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("model"));
+                            }
+                            model__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Serial => {
+                            if serial__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serial"));
+                            }
+                            serial__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(DiskSelector {
+                    max_size: max_size__.unwrap_or_default(),
+                    min_size: min_size__.unwrap_or_default(),
+                    model: model__.unwrap_or_default(),
+                    serial: serial__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.DiskSelector", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for DrainOptions {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -548,6 +692,150 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
             }
         }
         deserializer.deserialize_struct("muster.cluster.v1.HealthGate", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Install {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if self.disk.is_some() {
+            len += 1;
+        }
+        if !self.os_image.is_empty() {
+            len += 1;
+        }
+        if self.replace_runtime_config {
+            len += 1;
+        }
+        if self.software.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Install", len)?;
+        if let Some(v) = self.disk.as_ref() {
+            struct_ser.serialize_field("disk", v)?;
+        }
+        if !self.os_image.is_empty() {
+            struct_ser.serialize_field("osImage", &self.os_image)?;
+        }
+        if self.replace_runtime_config {
+            struct_ser.serialize_field("replaceRuntimeConfig", &self.replace_runtime_config)?;
+        }
+        if let Some(v) = self.software.as_ref() {
+            struct_ser.serialize_field("software", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Install {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "disk",
+            "os_image",
+            "osImage",
+            "replace_runtime_config",
+            "replaceRuntimeConfig",
+            "software",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Disk,
+            OsImage,
+            ReplaceRuntimeConfig,
+            Software,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "disk" => Ok(GeneratedField::Disk),
+                            "osImage" | "os_image" => Ok(GeneratedField::OsImage),
+                            "replaceRuntimeConfig" | "replace_runtime_config" => Ok(GeneratedField::ReplaceRuntimeConfig),
+                            "software" => Ok(GeneratedField::Software),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Install;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.Install")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Install, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut disk__ = None;
+                let mut os_image__ = None;
+                let mut replace_runtime_config__ = None;
+                let mut software__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Disk => {
+                            if disk__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disk"));
+                            }
+                            disk__ = map_.next_value()?;
+                        }
+                        GeneratedField::OsImage => {
+                            if os_image__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("osImage"));
+                            }
+                            os_image__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ReplaceRuntimeConfig => {
+                            if replace_runtime_config__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("replaceRuntimeConfig"));
+                            }
+                            replace_runtime_config__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Software => {
+                            if software__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("software"));
+                            }
+                            software__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(Install {
+                    disk: disk__,
+                    os_image: os_image__.unwrap_or_default(),
+                    replace_runtime_config: replace_runtime_config__.unwrap_or_default(),
+                    software: software__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.Install", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for KubeadmFields {
@@ -1510,6 +1798,9 @@ impl serde::Serialize for Pool {
         if self.unsafe_skip_ca_verification {
             len += 1;
         }
+        if self.install.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Pool", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -1568,6 +1859,9 @@ impl serde::Serialize for Pool {
         if self.unsafe_skip_ca_verification {
             struct_ser.serialize_field("unsafeSkipCAVerification", &self.unsafe_skip_ca_verification)?;
         }
+        if let Some(v) = self.install.as_ref() {
+            struct_ser.serialize_field("install", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -1602,6 +1896,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             "taints",
             "unsafe_skip_ca_verification",
             "unsafeSkipCAVerification",
+            "install",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1625,6 +1920,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             Role,
             Taints,
             UnsafeSkipCaVerification,
+            Install,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1665,6 +1961,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             "role" => Ok(GeneratedField::Role),
                             "taints" => Ok(GeneratedField::Taints),
                             "unsafeSkipCAVerification" | "unsafe_skip_ca_verification" => Ok(GeneratedField::UnsafeSkipCaVerification),
+                            "install" => Ok(GeneratedField::Install),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1703,6 +2000,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                 let mut role__ = None;
                 let mut taints__ = None;
                 let mut unsafe_skip_ca_verification__ = None;
+                let mut install__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -1823,6 +2121,12 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             }
                             unsafe_skip_ca_verification__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Install => {
+                            if install__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("install"));
+                            }
+                            install__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Pool {
@@ -1845,6 +2149,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                     role: role__.unwrap_or_default(),
                     taints: taints__.unwrap_or_default(),
                     unsafe_skip_ca_verification: unsafe_skip_ca_verification__.unwrap_or_default(),
+                    install: install__,
                 })
             }
         }

@@ -440,6 +440,8 @@ pub enum Phase {
     /// The node was locked by a user, or because 2 keys claimed its identity. It receives no
     /// instructions.
     Locked = 16,
+    /// The machine needs an operating system or the node software. This precedes Preflight.
+    Installing = 17,
 }
 impl Phase {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -465,6 +467,7 @@ impl Phase {
             Self::Ready => "Ready",
             Self::Failed => "Failed",
             Self::Locked => "Locked",
+            Self::Installing => "Installing",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -487,6 +490,7 @@ impl Phase {
             "Ready" => Some(Self::Ready),
             "Failed" => Some(Self::Failed),
             "Locked" => Some(Self::Locked),
+            "Installing" => Some(Self::Installing),
             _ => None,
         }
     }

@@ -1261,6 +1261,7 @@ impl serde::Serialize for Phase {
             Self::Ready => "Ready",
             Self::Failed => "Failed",
             Self::Locked => "Locked",
+            Self::Installing => "Installing",
         };
         serializer.serialize_str(variant)
     }
@@ -1289,6 +1290,7 @@ impl<'de> serde::Deserialize<'de> for Phase {
             "Ready",
             "Failed",
             "Locked",
+            "Installing",
         ];
 
         struct GeneratedVisitor;
@@ -1346,6 +1348,7 @@ impl<'de> serde::Deserialize<'de> for Phase {
                     "Ready" => Ok(Phase::Ready),
                     "Failed" => Ok(Phase::Failed),
                     "Locked" => Ok(Phase::Locked),
+                    "Installing" => Ok(Phase::Installing),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }

@@ -25,6 +25,9 @@ pub struct InvokeResponse {
     /// The response as JSON. Its schema depends on the request.
     #[prost(bytes = "vec", tag = "1")]
     pub json: ::prost::alloc::vec::Vec<u8>,
+    /// The chunk of a file that the request has asked for.
+    #[prost(bytes = "vec", tag = "2")]
+    pub attachment: ::prost::alloc::vec::Vec<u8>,
 }
 /// The header of every request. TLS authenticates the sender. The envelope also identifies the
 /// intended recipient, so that a wrong address, a restored machine or another fleet is detected and

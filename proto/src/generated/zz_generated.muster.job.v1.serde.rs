@@ -1,3 +1,147 @@
+impl serde::Serialize for DiskSelector {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.job.v1.DiskSelector", len)?;
+        if true {
+            struct_ser.serialize_field("maxSize", &self.max_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("minSize", &self.min_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("model", &self.model)?;
+        }
+        if true {
+            struct_ser.serialize_field("serial", &self.serial)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DiskSelector {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "max_size",
+            "maxSize",
+            "min_size",
+            "minSize",
+            "model",
+            "serial",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            MaxSize,
+            MinSize,
+            Model,
+            Serial,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "maxSize" | "max_size" => Ok(GeneratedField::MaxSize),
+                            "minSize" | "min_size" => Ok(GeneratedField::MinSize),
+                            "model" => Ok(GeneratedField::Model),
+                            "serial" => Ok(GeneratedField::Serial),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DiskSelector;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.job.v1.DiskSelector")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DiskSelector, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut max_size__ = None;
+                let mut min_size__ = None;
+                let mut model__ = None;
+                let mut serial__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::MaxSize => {
+                            if max_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maxSize"));
+                            }
+                            max_size__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::MinSize => {
+                            if min_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("minSize"));
+                            }
+                            min_size__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Model => {
+                            if model__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("model"));
+                            }
+                            model__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Serial => {
+                            if serial__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serial"));
+                            }
+                            serial__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(DiskSelector {
+                    max_size: max_size__.unwrap_or_default(),
+                    min_size: min_size__.unwrap_or_default(),
+                    model: model__.unwrap_or_default(),
+                    serial: serial__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.job.v1.DiskSelector", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for MachineSettings {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -129,6 +273,9 @@ impl serde::Serialize for NamedFile {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.NamedFile", len)?;
         if true {
             struct_ser.serialize_field("architecture", &self.architecture)?;
@@ -144,6 +291,11 @@ impl serde::Serialize for NamedFile {
         }
         if true {
             struct_ser.serialize_field("url", &self.url)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("size", ToString::to_string(&self.size).as_str())?;
         }
         struct_ser.end()
     }
@@ -161,6 +313,7 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
             "name",
             "sha256",
             "url",
+            "size",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -170,6 +323,7 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
             Name,
             Sha256,
             Url,
+            Size,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -196,6 +350,7 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                             "name" => Ok(GeneratedField::Name),
                             "sha256" => Ok(GeneratedField::Sha256),
                             "url" => Ok(GeneratedField::Url),
+                            "size" => Ok(GeneratedField::Size),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -220,6 +375,7 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                 let mut name__ = None;
                 let mut sha256__ = None;
                 let mut url__ = None;
+                let mut size__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Architecture => {
@@ -252,6 +408,14 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                             }
                             url__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Size => {
+                            if size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("size"));
+                            }
+                            size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(NamedFile {
@@ -260,10 +424,136 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                     name: name__.unwrap_or_default(),
                     sha256: sha256__.unwrap_or_default(),
                     url: url__.unwrap_or_default(),
+                    size: size__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.job.v1.NamedFile", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for OsInstall {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.job.v1.OsInstall", len)?;
+        if let Some(v) = self.disk.as_ref() {
+            struct_ser.serialize_field("disk", v)?;
+        }
+        if let Some(v) = self.image.as_ref() {
+            struct_ser.serialize_field("image", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("wipe", &self.wipe)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for OsInstall {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "disk",
+            "image",
+            "wipe",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Disk,
+            Image,
+            Wipe,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "disk" => Ok(GeneratedField::Disk),
+                            "image" => Ok(GeneratedField::Image),
+                            "wipe" => Ok(GeneratedField::Wipe),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = OsInstall;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.job.v1.OsInstall")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<OsInstall, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut disk__ = None;
+                let mut image__ = None;
+                let mut wipe__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Disk => {
+                            if disk__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disk"));
+                            }
+                            disk__ = map_.next_value()?;
+                        }
+                        GeneratedField::Image => {
+                            if image__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("image"));
+                            }
+                            image__ = map_.next_value()?;
+                        }
+                        GeneratedField::Wipe => {
+                            if wipe__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("wipe"));
+                            }
+                            wipe__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(OsInstall {
+                    disk: disk__,
+                    image: image__,
+                    wipe: wipe__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.job.v1.OsInstall", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for PackageRepository {
@@ -1422,6 +1712,15 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -1461,6 +1760,15 @@ impl serde::Serialize for UpdateTarget {
         if true {
             struct_ser.serialize_field("version", &self.version)?;
         }
+        if true {
+            struct_ser.serialize_field("image_repository", &self.image_repository)?;
+        }
+        if true {
+            struct_ser.serialize_field("replace_runtime_config", &self.replace_runtime_config)?;
+        }
+        if let Some(v) = self.software.as_ref() {
+            struct_ser.serialize_field("software", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -1483,6 +1791,9 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "package_repository",
             "patches",
             "version",
+            "image_repository",
+            "replace_runtime_config",
+            "software",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1499,6 +1810,9 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             PackageRepository,
             Patches,
             Version,
+            ImageRepository,
+            ReplaceRuntimeConfig,
+            Software,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1532,6 +1846,9 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "package_repository" => Ok(GeneratedField::PackageRepository),
                             "patches" => Ok(GeneratedField::Patches),
                             "version" => Ok(GeneratedField::Version),
+                            "image_repository" => Ok(GeneratedField::ImageRepository),
+                            "replace_runtime_config" => Ok(GeneratedField::ReplaceRuntimeConfig),
+                            "software" => Ok(GeneratedField::Software),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1563,6 +1880,9 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut package_repository__ = None;
                 let mut patches__ = None;
                 let mut version__ = None;
+                let mut image_repository__ = None;
+                let mut replace_runtime_config__ = None;
+                let mut software__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -1639,6 +1959,24 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             version__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ImageRepository => {
+                            if image_repository__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("image_repository"));
+                            }
+                            image_repository__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ReplaceRuntimeConfig => {
+                            if replace_runtime_config__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("replace_runtime_config"));
+                            }
+                            replace_runtime_config__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Software => {
+                            if software__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("software"));
+                            }
+                            software__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -1654,6 +1992,9 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     package_repository: package_repository__,
                     patches: patches__.unwrap_or_default(),
                     version: version__.unwrap_or_default(),
+                    image_repository: image_repository__.unwrap_or_default(),
+                    replace_runtime_config: replace_runtime_config__.unwrap_or_default(),
+                    software: software__,
                 })
             }
         }

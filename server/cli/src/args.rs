@@ -14,11 +14,13 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+pub use crate::artifact::DeleteOptions;
 pub use crate::audit::args::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
 pub use crate::backup::args::{
     BackupArgs, BackupCommand, BackupKeyArgs, CreateBackupKeyArgs, ListBackupsArgs, OpenBackupArgs, RestoreArgs,
     S3Args, VerifyBackupArgs,
 };
+pub use crate::bundle::{BundleCommand, create::Args as CreateBundleArgs};
 pub use crate::cluster::args::{
     ApplyArgs, ClusterCommand, CreateArgs, CredentialsArgs, DeleteClusterArgs, DiffArgs, EtcdArgs, EtcdCommand,
     ImportArgs, JoinCommandArgs, RemoveEtcdMemberArgs, SnapshotCommand,
@@ -31,11 +33,13 @@ pub use crate::maintenance::args::{DrainArgs, DrainOptionArgs, MaintainedNodes, 
 pub use crate::node::args::{
     ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs, RetryArgs,
 };
+pub use crate::os_image::OsImageCommand;
 pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
     InitServerArgs, JoinServerArgs, ListServersArgs, RemoveServerArgs, RevokeUserArgs, SealCommand, ServerArgs,
     ServerCommand, ServerTokenCommand, TransferLeaderArgs, UserCommand, UserRole,
 };
+pub use crate::snippet::dnsmasq::DnsmasqArgs;
 pub use crate::token::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 pub use help::definition;
 pub use local::{
@@ -202,6 +206,12 @@ pub enum Command {
     Lock(LockCommand),
     /// Print boot or provisioning configuration that enrols machines
     Snippet(SnippetArgs),
+    /// Create, upload, list and delete bundles of Kubernetes binaries and images
+    #[command(subcommand)]
+    Bundle(BundleCommand),
+    /// Upload, list and delete OS images for network boot and disk installation
+    #[command(subcommand)]
+    OsImage(OsImageCommand),
     /// Print a shell completion script
     Completion(CompletionArgs),
     /// Generate the man pages for muster and muster-agent

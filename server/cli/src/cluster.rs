@@ -8,7 +8,7 @@ pub mod file;
 pub(crate) mod gitops;
 pub(crate) mod import;
 mod managed_files;
-mod manifests;
+pub(crate) mod manifests;
 mod node_tokens;
 pub(crate) mod output;
 mod rbac;

@@ -29,8 +29,8 @@ mod tests;
 use muster_trust::Pin;
 
 use crate::args::{
-    AuditCommand, BackupArgs, BackupCommand, ClusterCommand, Command, ContextCommand, GetArgs, Globals, ImportArgs,
-    Kind, LockCommand,
+    AuditCommand, BackupArgs, BackupCommand, BundleCommand, ClusterCommand, Command, ContextCommand, GetArgs, Globals,
+    ImportArgs, Kind, LockCommand,
 };
 use crate::client::{Session, renewal};
 use crate::console::Console;
@@ -39,12 +39,12 @@ use crate::dashboard;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::{
-    audit, backup,
+    audit, backup, bundle,
     cluster::{self, import},
     context::command,
     etcd,
     job::{self, lock},
-    kubeconfig, node, server, snippet, token,
+    kubeconfig, node, os_image, server, snippet, token,
 };
 
 /// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
@@ -67,6 +67,7 @@ pub(super) async fn run(
             import::print_cluster_file(&file, name, console)
         }
         Command::Cluster(ClusterCommand::Validate { file }) => cluster::gitops::validate(&file, console),
+        Command::Bundle(BundleCommand::Create(args)) => bundle::create::run(&args, environment, console),
         Command::Cluster(ClusterCommand::Schema) => cluster::gitops::schema(console),
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),
         Command::Context(command @ ContextCommand::Add { .. }) => {
@@ -161,6 +162,8 @@ pub(crate) async fn call(
     match command {
         Command::Audit(command) => audit::run(&command, session, console).await,
         Command::Backup(args) => backup::run(&args, session, console).await,
+        Command::Bundle(command) => Box::pin(bundle::run(command, session, console)).await,
+        Command::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
         Command::Cluster(command) => cluster::run(command, session, cluster, console).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,
         Command::Token(command) => token::run(command, session, cluster, console).await,

@@ -27,8 +27,10 @@
 //! ```
 
 pub mod args;
+mod artifact;
 mod audit;
 mod backup;
+mod bundle;
 mod certificate_renewal;
 pub mod client;
 pub mod cluster;
@@ -48,6 +50,7 @@ mod maintenance;
 pub mod muster_token;
 mod new_file;
 mod node;
+mod os_image;
 mod server;
 mod show;
 mod snippet;

@@ -12,13 +12,14 @@ mod recognised;
 mod remove;
 mod remove_pending_nodes;
 mod retry;
+mod wipe_disk;
 
 pub(crate) use adopt::is_adoptable;
 use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
 pub(crate) use remove::is_being_removed;
 
-use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node_maintenance::Step};
+use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 use strum::{EnumString, IntoStaticStr};
 
@@ -58,7 +59,11 @@ impl NodeAction {
     fn applies_to(self, node: &Node) -> bool {
         match self {
             NodeAction::Deny => node.phase() == Phase::PendingApproval && node.name.is_empty(),
-            NodeAction::Retry => node.phase() == Phase::Failed || show::step(node) == Step::Failed,
+            NodeAction::Retry => {
+                node.phase() == Phase::Failed
+                    || node.health_problem() == HealthProblem::InstallFailing
+                    || show::step(node) == Step::Failed
+            }
             NodeAction::Remove => !node.name.is_empty(),
             NodeAction::Lock => !node.name.is_empty() && !node.locked,
             NodeAction::Unlock => node.locked,
@@ -96,7 +101,9 @@ impl NodeAction {
         let id = &node.id;
         match self {
             NodeAction::Deny | NodeAction::Remove => "muster get nodes".to_owned(),
-            NodeAction::Retry if node.phase() != Phase::Failed => format!("muster cluster describe {}", node.cluster),
+            NodeAction::Retry if !matches!(node.phase(), Phase::Failed | Phase::Installing | Phase::Preflight) => {
+                format!("muster cluster describe {}", node.cluster)
+            }
             NodeAction::Retry | NodeAction::Unlock => format!("muster wait node/{id} --for phase=Ready"),
             NodeAction::Lock => {
                 format!(
@@ -132,6 +139,7 @@ pub(super) async fn run(
         }
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
+        NodeCommand::WipeDisk(args) => return Box::pin(wipe_disk::run(&args, session, cluster, console)).await,
         NodeCommand::Adopt(args) => return adopt::run(&args, session, cluster, console).await,
         command
         @ (NodeCommand::Drain(_) | NodeCommand::Reboot(_) | NodeCommand::Uncordon(_) | NodeCommand::Skip(_)) => {

@@ -2,13 +2,14 @@
 //! machines.
 
 mod boot;
+pub(crate) mod dnsmasq;
 mod system;
 
 use clap::ValueEnum as _;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-use crate::args::{SnippetArgs, SnippetKind};
+use crate::args::{DnsmasqArgs, SnippetArgs, SnippetKind};
 use crate::client::Session;
 use crate::command::enrolment::EnrolmentEndpoint;
 use crate::command::pin::read_file;
@@ -26,7 +27,18 @@ pub(super) fn validate_args(args: &SnippetArgs) -> Result<(), Failure> {
             "a token as an argument can be read by everyone on this machine, and stays in the shell's history",
         )
         .with_next("give it with --token-file FILE, or --token-file - for standard input")),
-        None => Ok(()),
+        None if args.kind != SnippetKind::Dnsmasq => {
+            if args.dnsmasq == DnsmasqArgs::default() {
+                return Ok(());
+            }
+            Err(Failure::new(Exit::Usage, "some of these options apply only to dnsmasq")
+                .with_next("see muster snippet --help"))
+        }
+        None if args.token_file.is_some() || args.role.is_some() => {
+            Err(Failure::new(Exit::Usage, "a dnsmasq configuration carries no token or role")
+                .with_next("omit --token-file and --role, and choose each machine's role when you approve it"))
+        }
+        None => args.dnsmasq.validate(),
     }
 }
 
@@ -35,6 +47,7 @@ struct SnippetInputs<'a> {
     endpoint: &'a EnrolmentEndpoint,
     token: Option<&'a MusterToken>,
     role: Option<&'a str>,
+    dnsmasq: &'a DnsmasqArgs,
 }
 
 impl SnippetInputs<'_> {
@@ -66,6 +79,7 @@ impl SnippetInputs<'_> {
         Ok(match kind {
             SnippetKind::KernelArgs => self.kernel_args().join(" "),
             SnippetKind::Shell => system::shell_line(self),
+            SnippetKind::Dnsmasq => self.dnsmasq.render(&self.endpoint.boot().urls)?,
             SnippetKind::Ipxe => boot::ipxe(self),
             SnippetKind::Grub => boot::grub(self),
             SnippetKind::Matchbox => boot::matchbox(self),
@@ -92,6 +106,7 @@ fn token_exposure_warning(kind: SnippetKind) -> Option<&'static str> {
         | SnippetKind::Dracut => Some("every process of the machine can read muster.token in /proc/cmdline"),
         SnippetKind::Credentials => Some("on this host, everybody can read the arguments of the virtual machine"),
         SnippetKind::Shell
+        | SnippetKind::Dnsmasq
         | SnippetKind::CloudInit
         | SnippetKind::Ignition
         | SnippetKind::Ansible
@@ -109,15 +124,23 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
         None => None,
     };
     let endpoint = EnrolmentEndpoint::fetch_from_server(session).await?;
-    let inputs = SnippetInputs { endpoint: &endpoint, token: token.as_ref(), role: args.role.as_deref() };
+    let inputs = SnippetInputs {
+        endpoint: &endpoint,
+        token: token.as_ref(),
+        role: args.role.as_deref(),
+        dnsmasq: &args.dnsmasq,
+    };
     let text = inputs.text(args.kind)?;
     let name = args.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
     console.print_result("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;
     if let Some(who) = token_exposure_warning(args.kind).filter(|_| token.is_some()) {
         console.warn(&format!("warning: {who}"));
     }
-    let start =
-        if args.kind == SnippetKind::Shell { "run the command as root on each machine" } else { "boot the machines" };
+    let start = match args.kind {
+        SnippetKind::Shell => "run the command as root on each machine",
+        SnippetKind::Dnsmasq => "save this as /etc/dnsmasq.d/muster.conf, restart dnsmasq and boot the machines",
+        _ => "boot the machines",
+    };
     let approve = if token.is_some() { "" } else { ", and muster node approve ID for each" };
     console.next(&format!("{start}, then: muster get nodes -w{approve}"));
     Ok(Exit::Done)

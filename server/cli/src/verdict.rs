@@ -106,6 +106,8 @@ pub(crate) enum Kind {
     Locked,
     /// A machine's join has failed.
     Failed,
+    /// The installation of an operating system or of the node software fails or is blocked.
+    InstallFailing,
     /// A preflight failure, such as a missing kubeadm, blocks a machine's join.
     PreflightFailing,
     /// A machine has been in one phase of its join for too long.

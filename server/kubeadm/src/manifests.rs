@@ -56,10 +56,22 @@ impl Objects {
         let is_linux = |(label, value): (&String, &Value)| label == "kubernetes.io/os" && value == "linux";
         let pods = self.0.iter().filter(|it| it["kind"] == "DaemonSet").map(|it| &it["spec"]["template"]["spec"]);
         let pods = pods.filter(|pod| pod["nodeSelector"].as_object().into_iter().flatten().all(is_linux));
-        let containers = pods.flat_map(|pod| ["initContainers", "containers"].map(|field| pod[field].as_array()));
-        let pulled = containers.flatten().flatten().filter(|container| container["imagePullPolicy"] != "Never");
         let mut seen = std::collections::BTreeSet::new();
-        pulled.filter_map(|it| it["image"].as_str()).filter(|image| seen.insert(*image)).map(str::to_owned).collect()
+        let images = pods.flat_map(pulled_images).map(|(image, _policy)| image);
+        images.filter(|image| seen.insert(*image)).map(str::to_owned).collect()
+    }
+
+    /// Returns the image and the `imagePullPolicy`, if set, of each container that may run on a Linux
+    /// node of `architecture`, such as `amd64`. Omits images that must never be pulled.
+    #[must_use]
+    pub fn images(&self, architecture: &str) -> Vec<(&str, Option<&str>)> {
+        let places = ["/spec", "/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
+        let pods = self.0.iter().flat_map(|object| places.map(|place| object.pointer(place))).flatten();
+        let allows =
+            |pod: &Value, label: &str, value: &str| pod["nodeSelector"].get(label).is_none_or(|it| it == value);
+        pods.filter(|pod| allows(pod, "kubernetes.io/os", "linux") && allows(pod, "kubernetes.io/arch", architecture))
+            .flat_map(pulled_images)
+            .collect()
     }
 
     /// Serializes and compresses the objects, so that they can be encrypted and stored.
@@ -104,6 +116,14 @@ impl Objects {
         let values = self.0.iter().flat_map(secret_values).filter_map(Value::as_str);
         values.map(|value| Zeroizing::new(value.to_owned())).collect()
     }
+}
+
+/// Returns the image and pull policy of each container in a Pod spec, unless the policy is `Never`.
+fn pulled_images(pod: &Value) -> impl Iterator<Item = (&str, Option<&str>)> {
+    let containers =
+        ["initContainers", "containers"].map(|field| pod[field].as_array()).into_iter().flatten().flatten();
+    let images = containers.filter_map(|it| Some((it["image"].as_str()?, it["imagePullPolicy"].as_str())));
+    images.filter(|(_, policy)| *policy != Some("Never"))
 }
 
 fn read_file(text: &str) -> Result<Vec<Value>, String> {
@@ -178,6 +198,21 @@ mod tests {
             workload("Deployment", json!({ "containers": [{ "image": "operator" }] })),
         ]);
         assert_eq!(objects.node_images(), ["cni", "node"]);
+    }
+
+    #[test]
+    fn images_are_those_of_all_workloads_that_may_run_on_the_architecture() {
+        let pod =
+            |image: &str, selector: Value| json!({ "nodeSelector": selector, "containers": [{ "image": image }] });
+        let template = |pod: Value| json!({ "spec": { "template": { "spec": pod } } });
+        let objects = Objects(vec![
+            json!({ "spec": { "containers": [{ "image": "pod", "imagePullPolicy": "Always" }] } }),
+            template(pod("driver", json!({ "gpu": "true", "kubernetes.io/arch": "amd64" }))),
+            template(pod("arm", json!({ "kubernetes.io/arch": "arm64" }))),
+            template(pod("windows", json!({ "kubernetes.io/os": "windows" }))),
+            json!({ "spec": { "jobTemplate": template(pod("cron", Value::Null)) } }),
+        ]);
+        assert_eq!(objects.images("amd64"), [("pod", Some("Always")), ("driver", None), ("cron", None)]);
     }
 
     #[test]

@@ -37,7 +37,7 @@ const MACHINE_RPCS: &[(&str, Listener, &str)] = &[
     (
         "muster.join.v1.JoinService",
         Listener::Nodes,
-        "Attach Renew PutSnapshot GetSnapshot IssueKubeletCertificate Tunnel",
+        "Attach Renew PutSnapshot GetSnapshot GetArtifactFile IssueKubeletCertificate Tunnel",
     ),
     ("muster.internal.raft.v1.PeerService", Listener::Peers, "Invoke InvokeStream Tunnel"),
 ];
@@ -53,7 +53,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
     (NODES, Viewer, Own, "ListNodes FollowLogs"),
     (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
-    (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes"),
+    (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk"),
     (TOKENS, Viewer, Own, "ListTokens"),
     (TOKENS, Admin, Own, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
     (TOKENS, Admin, Fleet, "CreateServerToken"),
@@ -70,6 +70,9 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (FLEET, Viewer, Own, "GetStatus Watch ListEvents WatchEvents"),
     (FLEET, Viewer, Fleet, "ExportAudit GetCaStatus GetSeal"),
     (FLEET, Admin, Fleet, "TakeBackup RunScheduledBackup RotateCa FinishCaRotation RotateDataKey"),
+    // All clusters share the artifacts, and machines run their files as root.
+    (ARTIFACTS, Viewer, Own, "ListArtifacts"),
+    (ARTIFACTS, Admin, Fleet, "UploadArtifactFile AddArtifact DeleteArtifact"),
     ("grpc.health.v1.Health", Viewer, Own, "Check Watch"),
     ("grpc.reflection.v1.ServerReflection", Viewer, Own, "ServerReflectionInfo"),
     ("grpc.reflection.v1alpha.ServerReflection", Viewer, Own, "ServerReflectionInfo"),
@@ -81,9 +84,10 @@ const JOBS: &str = "muster.admin.v1.JobService";
 const SERVERS: &str = "muster.admin.v1.ServerService";
 const USERS: &str = "muster.admin.v1.UserService";
 const FLEET: &str = "muster.admin.v1.FleetService";
+const ARTIFACTS: &str = "muster.admin.v1.ArtifactService";
 
 /// The services of the admin API.
-pub const ADMIN_SERVICES: [&str; 7] = [CLUSTERS, NODES, TOKENS, JOBS, SERVERS, USERS, FLEET];
+pub const ADMIN_SERVICES: [&str; 8] = [CLUSTERS, NODES, TOKENS, JOBS, SERVERS, USERS, FLEET, ARTIFACTS];
 
 /// The access rule of one RPC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,7 +152,7 @@ mod tests {
     fn rpcs_that_release_secrets_or_remove_nodes_require_the_admin_role() {
         assert_eq!((role("ListNodes"), role("ApproveNode")), (Viewer, Approver));
         let calls = "CreateToken GenerateToken CreateJoinCommand TakeBackup RemoveNodes ForgetNode AddUser ReleaseLock";
-        calls.split(' ').for_each(|call| assert_eq!(role(call), Admin, "{call}"));
+        calls.split(' ').chain(["WipeDisk"]).for_each(|call| assert_eq!(role(call), Admin, "{call}"));
     }
 
     #[test]

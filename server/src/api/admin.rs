@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status};
 use crate::context::Server;
 use crate::nodes::api::NodeOperation;
 use crate::{
-    audit, certificate_renewal,
+    artifacts, audit, certificate_renewal,
     clusters::{self, api::import},
     enrolment::api::tokens,
     etcd_backup,
@@ -201,6 +201,10 @@ impl NodeService for Admin {
     async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Adopt).await
     }
+
+    async fn wipe_disk(&self, request: Request<WipeDiskRequest>) -> RpcResult<Node> {
+        nodes::api::wipe_disk(&self.server, confine(&self.server, request)?).await
+    }
 }
 
 #[tonic::async_trait]
@@ -231,6 +235,28 @@ impl TokenService for Admin {
 
     async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
         servers::api::create_token(&self.server, request).await
+    }
+}
+
+#[tonic::async_trait]
+impl ArtifactService for Admin {
+    async fn upload_artifact_file(
+        &self,
+        request: Request<UploadArtifactFileRequest>,
+    ) -> RpcResult<UploadArtifactFileResponse> {
+        artifacts::api::upload(&self.server, request).await
+    }
+
+    async fn add_artifact(&self, request: Request<AddArtifactRequest>) -> RpcResult<Artifact> {
+        artifacts::api::add(&self.server, request).await
+    }
+
+    async fn list_artifacts(&self, request: Request<ListArtifactsRequest>) -> RpcResult<ArtifactList> {
+        artifacts::api::list(&self.server, request)
+    }
+
+    async fn delete_artifact(&self, request: Request<DeleteArtifactRequest>) -> RpcResult<ArtifactList> {
+        artifacts::api::delete(&self.server, request).await
     }
 }
 

@@ -53,6 +53,26 @@ pub(super) fn error_script(why: &str) -> String {
     format!("#!ipxe\necho Muster: {why}\nsleep 30\nexit 1\n")
 }
 
+/// Makes the boot `script` return to the firmware on a machine that Muster has installed. If the
+/// server does not answer, the machine boots from the network.
+///
+/// UEFI firmware tries the next boot device only after a failure. After a success, it opens its menu.
+pub(super) fn with_local_boot(script: &str) -> String {
+    const CHECK: &str = "#!ipxe\n\
+        chain --autofree /boot/installed?mac=${netX/mac:hexhyp}&uuid=${uuid} ||\n\
+        isset ${muster-installed} && exit 1 ||\n";
+    script.replacen("#!ipxe\n", CHECK, 1)
+}
+
+/// Renders the answer to the check that [`with_local_boot`] adds.
+pub(super) const fn installed_script(is_installed: bool) -> &'static str {
+    if is_installed {
+        "#!ipxe\necho Muster: this machine is installed, and boots from its disk\nset muster-installed 1\n"
+    } else {
+        "#!ipxe\nclear muster-installed\n"
+    }
+}
+
 /// The fleet-specific values in an iPXE script.
 pub(super) struct Script {
     /// The `https://HOST:PORT` URL of each server's enrolment listener.
@@ -91,8 +111,8 @@ impl Script {
             (&query.kernel, &query.initrd, "")
         };
         if kernel.is_empty() || initrd.is_empty() {
-            return Err("missing kernel or initrd: set both under [boot] in server.toml, or use \
-                 /boot/ipxe?kernel=URL&initrd=URL&args=ARGUMENTS. DHCP may truncate a URL after 127 characters"
+            return Err("missing kernel or initrd: upload one OS image, select one of several with /boot/ipxe/NAME, \
+                 set both under [boot] in server.toml, or use /boot/ipxe?kernel=URL&initrd=URL&args=ARGUMENTS. DHCP may truncate a URL after 127 characters"
                 .to_owned());
         }
         let servers: Vec<&str> = self.enrolment.iter().map(|url| url.trim_start_matches("https://")).collect();

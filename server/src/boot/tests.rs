@@ -90,6 +90,17 @@ async fn paths_outside_the_boot_files_of_a_release_return_not_found() {
     fleet.stop().await;
 }
 
+#[tokio::test]
+async fn unknown_machine_is_not_told_to_boot_from_its_disk() {
+    let (fleet, pages) = (TestServer::start(mk_url_settings()).await, BootPages::default());
+    let _ = pages.0.set(fleet.server.clone());
+    for query in ["", "?mac=52-54-00-00-00-01&uuid="] {
+        let answer = get(&pages, &format!("/boot/installed{query}")).await;
+        assert_eq!(answer, (200, script::installed_script(false).to_owned()));
+    }
+    fleet.stop().await;
+}
+
 #[test]
 fn ipxe_metacharacters_in_query_are_rejected() {
     let script = || Script {
@@ -150,16 +161,14 @@ mod regression_tests {
     #[test]
     fn boot_guide_lists_ipxe_binaries_for_bios_and_uefi() {
         let guide = include_str!("../../../docs/provisioning/network-boot.md");
-        let for_roms: Vec<&str> = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:!ipxe,")).collect();
-        assert_eq!(for_roms, ["tag:bios,undionly.kpxe", "tag:!bios,ipxe.efi"]);
+        assert!(guide.contains("`undionly.kpxe` to BIOS, `snponly.efi` to UEFI"));
     }
 
     #[tokio::test]
     async fn ipxe_script_is_built_from_the_boot_profile_and_the_url_query_parameters() {
         let guide = include_str!("../../../docs/provisioning/network-boot.md");
         assert!(guide.contains("127 characters") && guide.contains("255"));
-        let mut for_dhcp = guide.lines().filter_map(|line| line.strip_prefix("dhcp-boot=tag:ipxe,"));
-        assert!(for_dhcp.next().is_some_and(|url| url.ends_with(":9080/boot/ipxe")));
+        assert!(guide.contains(":9080/boot/ipxe` to clients that send option 175"));
 
         let (package, store_dir) = (mk_package(), tempfile::tempdir().unwrap());
         let (fleet, pages) = start(package.path(), store_dir.path()).await;
@@ -236,4 +245,30 @@ mod regression_tests {
         assert_eq!(get(&pages, "/boot/current/arm32.cpio.gz").await.0, 404);
         fleet.stop().await;
     }
+}
+
+#[tokio::test]
+async fn uploaded_os_image_is_booted_by_name_and_by_default_while_it_is_the_only_one() {
+    use muster_cluster::artifact::{Artifact, ArtifactFile, ArtifactKind};
+
+    let fleet = TestServer::start(mk_url_settings()).await;
+    let add = async |name: &str, architecture: &str| {
+        let file = |name: &&str| ArtifactFile { name: (*name).into(), sha256: "0".repeat(64), size: 1 };
+        let (kind, name, architecture) = (ArtifactKind::OsImage, name.into(), architecture.into());
+        let artifact = Artifact { kind, name, architecture, files: kind.file_names().iter().map(file).collect() };
+        let command = muster_state::command::AddArtifact { artifact, replace: false, server: 1 };
+        fleet.server.store.propose(command).await.unwrap();
+    };
+    let mut settings = Boot { args: "quiet".into(), ..Boot::default() };
+    let kernel = |settings: &Boot, name| images::profile(&fleet.server, settings, name).map(|it| it.kernel);
+    let uploaded = Some("/boot/images/debian/${buildarch}/vmlinuz".to_owned());
+    add("debian", "x86_64").await;
+    add("debian", "aarch64").await;
+    assert_eq!((kernel(&settings, None), kernel(&settings, Some("other"))), (uploaded.clone(), None));
+    assert!(images::profile(&fleet.server, &settings, Some("debian")).unwrap().args.ends_with(" quiet"));
+    settings.kernel = "http://a/vmlinuz".into();
+    assert_eq!(kernel(&settings, None).as_ref(), Some(&settings.kernel));
+    add("other", "x86_64").await;
+    assert_eq!((kernel(&Boot::default(), None), kernel(&settings, Some("debian"))), (Some(String::new()), uploaded));
+    fleet.stop().await;
 }

@@ -1,6 +1,6 @@
 //! Validates a cluster's spec and derives warnings for users.
 
-use muster_cluster::claim::word;
+use muster_cluster::{claim::word, enums::SoftwareSource};
 use muster_kubeadm::{
     cluster_spec::faults,
     config::{certificate_lifetime, external_etcd_files},
@@ -12,7 +12,7 @@ use muster_kubeadm::{
 use muster_secrets::pki::file;
 use muster_state::{
     ClusterId, State,
-    record::{Cluster, ClusterSpec, Discovery, ManifestsOutcome},
+    record::{Cluster, ClusterSpec, Discovery, ManifestsOutcome, Pool},
 };
 
 use crate::context::OperationError;
@@ -63,6 +63,16 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
     let machines = machines.filter_map(|node| node.facts.addresses.first()?.parse().ok());
     let servers = state.servers.values().filter_map(|server| server.address.parse::<Endpoint>().ok()?.address());
     let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(spec));
+    let uses_own_repositories = |pool: &&Pool| {
+        pool.install.software == Some(SoftwareSource::Packages) && spec.kubernetes.package_repository.is_none()
+    };
+    warnings.extend(spec.pools.iter().filter(uses_own_repositories).map(|pool| {
+        format!(
+            "pool {}: the machines' own repositories must have the Kubernetes packages, because \
+             spec.kubernetes.packageRepository is not set",
+            pool.name
+        )
+    }));
     warnings.extend(subnets::node_cidr_shortage(spec, own().count()));
     warnings.extend(cross_field_validation::address_overlap_warning(spec, machines.chain(servers)));
     warnings

@@ -19,11 +19,11 @@ pub struct Boot {
     /// The addresses (`HOST:PORT`) from which machines download boot files. By default, each
     /// enrolment address is used, with its port replaced by this server's HTTP port.
     pub urls: Vec<String>,
-    /// The URL of the kernel that `/boot/ipxe` boots. If empty, the request must name one.
+    /// The URL of the kernel that `/boot/ipxe` boots. If empty, it boots the only uploaded OS image.
     pub kernel: String,
     /// The URL of the initramfs that `/boot/ipxe` boots.
     pub initrd: String,
-    /// Additional kernel arguments for `/boot/ipxe`.
+    /// Additional kernel arguments for `/boot/ipxe`, and for uploaded OS images.
     pub args: String,
     /// The profiles that `/boot/ipxe/NAME` boots, by name.
     pub profiles: BTreeMap<String, BootProfile>,

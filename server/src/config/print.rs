@@ -18,7 +18,7 @@ pub(super) fn print(config: &Config) -> String {
 [snapshots]
 # Maximum total size of all etcd snapshots. A single snapshot may use a quarter of it.
 max_size_mib = {max_size_mib}
-# Space to keep free for the Raft log on the disk of data_dir.
+# Space that etcd snapshots, bundles and OS images leave free for the Raft log on the disk of data_dir.
 min_free_mib = {min_free_mib}
 
 {backups}

@@ -69,6 +69,7 @@ impl TestServer {
             releases: Releases::default(),
             simulator: &crate::simulator::Clusters,
             snapshots: etcd_backup::Store::new(temp_dir.path(), 1024, 0),
+            artifacts: crate::artifacts::Store::new(temp_dir.path(), 0),
             sign_in: None,
             stopping: CancellationToken::new(),
         };

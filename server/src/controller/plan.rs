@@ -12,7 +12,7 @@ use crate::{
     certificate_renewal,
     join::{
         self,
-        controller::{init, locks, preflight},
+        controller::{init, install, locks, preflight},
     },
     maintenance,
 };
@@ -92,6 +92,7 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
     }
     planned.extend(retries(view));
     planned.extend(locks::fail_steps_without_lock(view));
+    planned.extend(install::plan(view));
     planned.extend(preflight::plan(view));
     for cluster in view.state.clusters.values() {
         planned.extend(init::plan(view, cluster));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct Snapshots {
     /// The maximum total size of all clusters' snapshots, in MiB.
     pub max_size_mib: u32,
-    /// The space to keep free on the data directory's disk, in MiB.
+    /// The space that snapshots, bundles and OS images leave free on the data directory's disk, in MiB.
     pub min_free_mib: u32,
 }
 

@@ -1,17 +1,13 @@
 //! Reads an encrypted etcd snapshot in chunks, from this server's disk or from another server.
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use muster_state::{Bytes, Digest, record::Snapshot};
 use sha2::{Digest as _, Sha256};
-use tokio::time::Duration;
 
 use crate::{
-    context::Server,
-    peers::backend::{SignError, SnapshotRequest},
+    context::{Server, files::read_from_peer},
+    peers::backend::{FileRequest, SignError},
 };
-
-/// Timeout for reading one chunk from another server.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A chunked reader of an encrypted etcd snapshot.
 pub struct Source {
@@ -90,10 +86,7 @@ impl Source {
         if self.holder == server.id {
             return Ok(server.snapshots.work(move |disk| disk.read(&id, offset)).await?);
         }
-        let peer = server.store.status().members.get(&self.holder).map(|member| member.peer.clone());
-        let Some(peer) = peer else { bail!("the server that holds the snapshot is not a member of the fleet") };
-        let request = SnapshotRequest::Read { id, offset };
-        Ok(server.peers.read_snapshot(self.holder, &peer, request, CHUNK_TIMEOUT).await??.0)
+        read_from_peer(server, self.holder, FileRequest::EtcdSnapshot { id, offset }).await
     }
 }
 

@@ -3,9 +3,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
+    fs,
     io::{self, Read, Write as _},
-    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -13,18 +12,12 @@ use std::{
 use muster_common::files;
 use muster_state::{Digest, etcd_backup::is_snapshot_id};
 use parking_lot::Mutex;
-use rustix::io::Errno;
 use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
 use super::verify::Verifier;
+use crate::context::files::{CHUNK_BYTES, Directory, MIB, SYNC_BYTES, has_digest, read_chunk};
 
-/// Size of a chunk that is read and sent in one message, in bytes.
-const CHUNK_BYTES: usize = 256 * 1024;
-/// Number of snapshot bytes written between fsyncs. This bounds the unsynced data that an fsync of
-/// the Raft log on the same disk may have to wait for.
-const SYNC_BYTES: u64 = 4 * 1024 * 1024;
-const MIB: u64 = 1024 * 1024;
 /// File name prefix of incomplete snapshots.
 const PARTIAL: &str = "partial-";
 
@@ -34,9 +27,8 @@ pub struct Store(Arc<Disk>);
 
 /// Blocking access to the etcd snapshot directory. In async code, use [`Store::work`].
 pub struct Disk {
-    directory: PathBuf,
+    directory: Directory,
     ceiling_bytes: u64,
-    keep_free_bytes: u64,
     // Locked only for map operations.
     incoming: Mutex<BTreeMap<String, PartialSnapshot>>,
 }
@@ -66,9 +58,8 @@ impl Store {
     /// Creates the store for `data_dir`. Its directory is created when the first snapshot arrives.
     #[must_use]
     pub fn new(data_dir: &Path, max_size_mib: u32, min_free_mib: u32) -> Self {
-        let [ceiling_bytes, keep_free_bytes] = [max_size_mib, min_free_mib].map(|mib| u64::from(mib) * MIB);
-        let directory = data_dir.join("etcd-snapshots");
-        Self(Arc::new(Disk { directory, ceiling_bytes, keep_free_bytes, incoming: Mutex::default() }))
+        let directory = Directory::new(data_dir.join("etcd-snapshots"), min_free_mib);
+        Self(Arc::new(Disk { directory, ceiling_bytes: u64::from(max_size_mib) * MIB, incoming: Mutex::default() }))
     }
 
     /// Returns the maximum total size of all snapshots, in bytes.
@@ -99,19 +90,12 @@ impl Disk {
     /// # Errors
     /// Returns an error if `id` is not a valid snapshot ID.
     pub fn path(&self, id: &str) -> io::Result<PathBuf> {
-        is_snapshot_id(id).then(|| self.directory.join(id)).ok_or_else(|| io::Error::other("invalid snapshot ID"))
-    }
-
-    fn names(&self) -> io::Result<Vec<String>> {
-        match fs::read_dir(&self.directory) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            entries => entries?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect(),
-        }
+        is_snapshot_id(id).then(|| self.directory.path.join(id)).ok_or_else(|| io::Error::other("invalid snapshot ID"))
     }
 
     /// Returns the IDs of the complete snapshots on this disk.
     pub(super) fn list(&self) -> io::Result<BTreeSet<String>> {
-        Ok(self.names()?.into_iter().filter(|name| is_snapshot_id(name)).collect())
+        Ok(self.directory.names()?.into_iter().filter(|name| is_snapshot_id(name)).collect())
     }
 
     /// Returns the IDs of the partially received snapshots.
@@ -121,8 +105,8 @@ impl Disk {
 
     /// Deletes the partial files left by an earlier run of the server. Call this at startup.
     pub fn clean(&self) {
-        for name in self.names().unwrap_or_default().iter().filter(|name| name.starts_with(PARTIAL)) {
-            drop(fs::remove_file(self.directory.join(name)));
+        for name in self.directory.names().unwrap_or_default().iter().filter(|name| name.starts_with(PARTIAL)) {
+            drop(fs::remove_file(self.directory.path.join(name)));
         }
     }
 
@@ -137,12 +121,7 @@ impl Disk {
     /// Returns the disk space available for snapshots, in bytes: the free space minus the space
     /// reserved for the Raft log. May be negative.
     pub(super) fn available_bytes(&self) -> io::Result<i128> {
-        let disk = rustix::fs::statvfs(if self.directory.exists() {
-            &self.directory
-        } else {
-            files::parent_dir(&self.directory)
-        })?;
-        Ok(i128::from(disk.f_bavail) * i128::from(disk.f_frsize) - i128::from(self.keep_free_bytes))
+        self.directory.available_bytes()
     }
 
     /// Appends a chunk to snapshot `id`. `position` is the pair (offset of the chunk, total size of
@@ -165,8 +144,8 @@ impl Disk {
         let mut it = match before.filter(|it| offset > 0 && (it.bytes, it.total_bytes) == (offset, total_bytes)) {
             Some(it) => it,
             None if offset == 0 => {
-                files::make_directory(&self.directory, 0o700)?;
-                let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.directory)?;
+                files::make_directory(&self.directory.path, 0o700)?;
+                let file = tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.directory.path)?;
                 PartialSnapshot { file, hash: Sha256::new(), bytes: 0, total_bytes, verifier }
             }
             None => return Err(io::Error::other("snapshot chunk is out of order: earlier chunks are missing")),
@@ -205,7 +184,7 @@ impl Disk {
     pub(super) fn keep(&self, whole: CompleteSnapshot) -> io::Result<()> {
         let path = self.path(&whole.id)?;
         whole.file.persist(path).map_err(|error| error.error)?;
-        files::sync_directory(&self.directory)
+        files::sync_directory(&self.directory.path)
     }
 
     /// Stores a snapshot read from `from`, verifying its size and SHA-256.
@@ -226,10 +205,7 @@ impl Disk {
 
     /// Reads the chunk of a snapshot at `offset`. The chunk is empty at the end of the file.
     pub(super) fn read(&self, id: &str, offset: u64) -> io::Result<Vec<u8>> {
-        let mut chunk = vec![0; CHUNK_BYTES];
-        let length = File::open(self.path(id)?)?.read_at(&mut chunk, offset)?;
-        chunk.truncate(length);
-        Ok(chunk)
+        read_chunk(&self.path(id)?, offset)
     }
 
     /// Checks whether the file of snapshot `id` has the digest `sha256`. A read that fails with
@@ -238,18 +214,7 @@ impl Disk {
     /// # Errors
     /// Returns any other I/O error, for example if the file does not exist.
     pub fn is_intact(&self, id: &str, sha256: Digest) -> io::Result<bool> {
-        let (mut hash, mut offset) = (Sha256::new(), 0);
-        loop {
-            match self.read(id, offset) {
-                Ok(chunk) if chunk.is_empty() => return Ok(Digest(hash.finalize().into()) == sha256),
-                Ok(chunk) => {
-                    hash.update(&chunk);
-                    offset += chunk.len() as u64;
-                }
-                Err(error) if Errno::from_io_error(&error) == Some(Errno::IO) => return Ok(false),
-                Err(error) => return Err(error),
-            }
-        }
+        has_digest(&self.path(id)?, &sha256.0)
     }
 }
 
@@ -270,9 +235,9 @@ mod tests {
         assert!(disk.put("../log", (4, sha256), b"abcd".as_slice()).is_err());
         let full = Store::new(temp_dir.path(), 1, u32::MAX).disk().put(&id, (4, sha256), b"abcd".as_slice());
         assert_eq!(full.unwrap_err().kind(), io::ErrorKind::StorageFull);
-        assert!(disk.names().unwrap().is_empty());
+        assert!(disk.directory.names().unwrap().is_empty());
         disk.put(&id, (4, sha256), b"abcd".as_slice()).unwrap();
         assert!(disk.is_intact(&id, sha256).unwrap() && !disk.is_intact(&id, Digest([0; 32])).unwrap());
-        assert_eq!(disk.names().unwrap(), [id]);
+        assert_eq!(disk.directory.names().unwrap(), [id]);
     }
 }

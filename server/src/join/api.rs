@@ -7,9 +7,9 @@ use std::{pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use muster_proto::join::v1::{
-    AgentMessage, GetSnapshotRequest, IssueKubeletCertificateRequest, IssueKubeletCertificateResponse,
-    PutSnapshotResponse, RenewRequest, RenewResponse, ServerMessage, SnapshotChunk, SnapshotPart, TunnelFrame,
-    agent_message::Message as FromAgent, join_service_server::JoinService,
+    AgentMessage, ArtifactChunk, GetArtifactFileRequest, GetSnapshotRequest, IssueKubeletCertificateRequest,
+    IssueKubeletCertificateResponse, PutSnapshotResponse, RenewRequest, RenewResponse, ServerMessage, SnapshotChunk,
+    SnapshotPart, TunnelFrame, agent_message::Message as FromAgent, join_service_server::JoinService,
 };
 use muster_proto::tunnel::{self, Tunnel};
 use muster_state::{Refusal, State};
@@ -26,12 +26,12 @@ use crate::api::{
     listener::{Connection, LastActivity},
     status,
 };
+use crate::{artifacts, enrolment, etcd_backup};
 use crate::{
     context::Server,
     enrolment::signing::{self, Renewal},
     peers::backend::SignError,
 };
-use crate::{enrolment, etcd_backup};
 
 /// The timeout for an agent's first message (`Hello`), which can take seconds to arrive on a slow
 /// network.
@@ -62,6 +62,8 @@ impl JoinService for Join {
     type TunnelStream = Pin<Box<dyn Stream<Item = Result<TunnelFrame, Status>> + Send>>;
 
     type GetSnapshotStream = Pin<Box<dyn Stream<Item = Result<SnapshotPart, Status>> + Send>>;
+
+    type GetArtifactFileStream = Pin<Box<dyn Stream<Item = Result<ArtifactChunk, Status>> + Send>>;
 
     async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
         let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
@@ -120,6 +122,13 @@ impl JoinService for Join {
         request: Request<GetSnapshotRequest>,
     ) -> Result<Response<Self::GetSnapshotStream>, Status> {
         Ok(etcd_backup::api::download(&self.server, self.caller(&request)?))
+    }
+
+    async fn get_artifact_file(
+        &self,
+        request: Request<GetArtifactFileRequest>,
+    ) -> Result<Response<Self::GetArtifactFileStream>, Status> {
+        artifacts::api::download(&self.server, self.caller(&request)?, request.into_inner()).await
     }
 
     async fn issue_kubelet_certificate(

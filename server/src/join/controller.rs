@@ -2,6 +2,7 @@
 //! Nodes join in parallel, up to a limit for workers. Only the etcd step is serialized.
 
 pub(crate) mod init;
+pub(crate) mod install;
 pub(crate) mod locks;
 pub(crate) mod preflight;
 

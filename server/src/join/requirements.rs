@@ -7,6 +7,7 @@ use std::path::Path;
 
 use muster_cluster::configuration::Settings;
 use muster_cluster::drift::Addon;
+use muster_cluster::enums::SoftwareSource;
 use muster_cluster::{ClusterSpec, Discovery, KubeadmFields, Pool, Requirements, Role, requirements::Stage};
 use muster_kubeadm::{cluster_spec::kubelet_fields, config::flag, host_files, subnets, version::KubernetesVersion};
 use muster_secrets::pki::file::CA_CRT;
@@ -104,7 +105,9 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
         ca_pins: ca_pins(cluster),
         ..Requirements::default()
     };
-    if registration["imagePullPolicy"] != "Never" {
+    // A bundle holds the images, so the machine needs no registry.
+    let has_bundle = pool.is_some_and(|pool| pool.install.software == Some(SoftwareSource::Bundle));
+    if registration["imagePullPolicy"] != "Never" && !has_bundle {
         required.image_repository =
             text(&fields.cluster["imageRepository"]).unwrap_or_else(|| IMAGE_REPOSITORY.to_owned());
         required.components = components(spec, is_control_plane);

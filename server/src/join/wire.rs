@@ -41,7 +41,10 @@ fn argument(job: &InstructionJob) -> Option<Argument> {
         JobInput::Step => job.restore.as_ref().and_then(convert).map(Argument::Restore),
         JobInput::Task(task) => match &**task {
             Task::TakeSnapshot(snapshot) => convert(snapshot).map(Argument::Snapshot),
-            Task::CheckUpdate(target) => update(target),
+            Task::Install(input) if job.kind == JobKind::InstallOs => {
+                serde_json::from_str(input).ok().map(Argument::OsInstall)
+            }
+            Task::CheckUpdate(target) | Task::Install(target) => update(target),
             Task::Restore(target) => convert(target).map(Argument::Restore),
             Task::CheckVirtualIp(requirement) => convert(requirement).map(Argument::VirtualIp),
             Task::ReconcileMachine(settings) => convert(settings).map(Argument::Machine),

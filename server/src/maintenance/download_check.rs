@@ -64,7 +64,15 @@ pub(crate) async fn run(
     // After a timeout or a shutdown, the missing results are reported as such.
     let _ = timeout(ANSWER_TIMEOUT, server.store.until(is_of_node, all_ended)).await;
     let mut results = Results::default();
-    server.store.read(|state| state.nodes_of(cluster).for_each(|node| results.add(node, spec, releases, &started)));
+    server.store.read(|state| {
+        let Some(record) = state.clusters.get(cluster) else { return };
+        for node in state.nodes_of(cluster) {
+            // The plan reports a missing bundle itself, and no machine is asked about it.
+            let is_checked =
+                |it: &&Release| node.needs_download(it) && state.missing_bundle(record, node, it).is_none();
+            results.add(node, spec, releases.iter().filter(is_checked).count(), &started);
+        }
+    });
     results.summarize()
 }
 
@@ -79,9 +87,9 @@ struct Results {
 }
 
 impl Results {
-    fn add(&mut self, node: &Node, spec: &ClusterSpec, releases: &[Release], started: &BTreeSet<JobId>) {
+    fn add(&mut self, node: &Node, spec: &ClusterSpec, expected: usize, started: &BTreeSet<JobId>) {
         let ended: Vec<&Job> = node.jobs.iter().filter(|job| started.contains(&job.id) && !job.is_open()).collect();
-        if ended.len() < releases.iter().filter(|release| node.needs_download(release)).count() {
+        if ended.len() < expected {
             self.unanswered.push(node.label());
         }
         let pool = node.placement().and_then(|placement| spec.pool(&placement.pool));

@@ -8,6 +8,7 @@ mod tests;
 mod warnings;
 
 use muster_cluster::{
+    enums::SoftwareSource,
     maintenance::upgrade::Survey,
     release::{EtcdStep, EtcdVerdict, Release, VersionNumbers},
 };
@@ -181,12 +182,27 @@ impl<'a> Inputs<'a> {
             .is_ok_and(|name| self.state.node_named(&self.cluster.id, &name).is_some_and(Node::has_joined))
     }
 
-    fn steps(&self, release: &Release) -> Vec<(String, String, u32)> {
+    /// Checks whether the rollout installs `release` on `node`. A diskless worker gets only the last.
+    fn lacks(&self, node: &Node, release: &Release) -> bool {
         let version = VersionNumbers::of(&release.version);
-        let lacks =
-            |node: &&Node| !node.runs_at_least(version) && (!node.upgrades_by_reboot() || version == self.last());
+        !node.runs_at_least(version) && (!node.upgrades_by_reboot() || version == self.last())
+    }
+
+    /// Names the sources of the binaries and images of `release`.
+    fn source(&self, release: &Release) -> &'static str {
+        let has_bundle = |pool: &Pool| pool.install.software == Some(SoftwareSource::Bundle);
+        match &self.cluster.spec.pools {
+            _ if !release.files.is_empty() => "the --files list",
+            pools if pools.iter().all(has_bundle) => "the uploaded bundle",
+            pools if pools.iter().any(has_bundle) => "the uploaded bundle, or package repositories and registries",
+            _ => "package repositories and registries",
+        }
+    }
+
+    fn steps(&self, release: &Release) -> Vec<(String, String, u32)> {
+        let lacks = |node: &&Node| self.lacks(node, release);
         let planes = count(self.control_planes().filter(lacks).count());
-        let source = if release.files.is_empty() { "package repositories and registries" } else { "the --files list" };
+        let source = self.source(release);
         let mut steps =
             vec![(format!("download binaries and images on all machines from {source}; no downtime"), FETCH_S)];
         if !self.request.options.no_snapshot && !self.cluster.spec.has_external_etcd() {

@@ -6,11 +6,12 @@ pub(crate) mod removal;
 
 use muster_proto::admin::v1::{
     ListNodesRequest, Node, NodeList, NodeRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,
+    WipeDiskRequest,
 };
 use muster_proto::enrolment::v1::Phase;
 use muster_state::{
     ClusterId, NodeId, Refusal, State,
-    command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode},
+    command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode, WipeDisk},
     record::{Node as Record, Role, UserScope},
 };
 use tonic::{Request, Response};
@@ -90,6 +91,14 @@ async fn may_stop_control_plane(server: &Server, id: &NodeId) -> bool {
 async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
     let is_worker = |state: &State| !state.nodes.get(id).is_some_and(Record::is_control_plane);
     server.store.linearizable_read(is_worker).await.unwrap_or_default()
+}
+
+pub(crate) async fn wipe_disk(server: &Server, request: Request<WipeDiskRequest>) -> RpcResult<Node> {
+    let (request, WipeDiskRequest { node, disk, facts_revision, .. }) = read_mutation(server, request)?;
+    let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let command = WipeDisk { node: id.clone(), disk: Some(disk).filter(|disk| !disk.is_empty()), facts_revision };
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    Ok(Response::new(render_node(server, &id, None, false)))
 }
 
 pub(crate) async fn remove_pending_nodes(

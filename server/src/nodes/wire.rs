@@ -77,6 +77,8 @@ pub fn render(state: &State, node: &Node) -> Wire {
         device_key: device_key(state, node),
         rejoins_automatically: node.is_returning(),
         user_reasons: user_reasons(state, node),
+        wipe_disk: node.install.wipe.clone().unwrap_or_default(),
+        os_installed: node.install.os_boot_id.is_some(),
         ..Wire::default()
     };
     if node.phase == Phase::PendingApproval {
@@ -114,6 +116,10 @@ fn device_key(state: &State, node: &Node) -> String {
 /// id.
 fn preflight(state: &State, node: &Node) -> Option<Preflight> {
     let mut report = node.preflight.clone()?;
+    if node.phase == Phase::Installing {
+        // The findings describe the machine before its installation, such as a missing kubeadm.
+        report.findings.clear();
+    }
     let shared = state.shared_machine_id(node);
     report.findings.extend(shared.map(|shared| Finding {
         check: "MachineIdShared".into(),
@@ -142,6 +148,7 @@ fn health_problem(health_problem: NodeProblem) -> WireProblem {
     match health_problem {
         NodeProblem::PreflightFailing => WireProblem::PreflightFailing,
         NodeProblem::KubeletDown => WireProblem::KubeletDown,
+        NodeProblem::InstallFailing => WireProblem::InstallFailing,
         NodeProblem::NotReady => WireProblem::NotReady,
     }
 }
@@ -306,6 +313,7 @@ fn next(node: &Node) -> String {
         | Phase::Discovered
         | Phase::Denied
         | Phase::Approved
+        | Phase::Installing
         | Phase::Preflight
         | Phase::WaitingForInit
         | Phase::Initialising

@@ -26,13 +26,20 @@ pub struct ServerInfo {
     pub state_version: Version,
 }
 
-/// A peer's request for an etcd snapshot.
+/// A peer's request for the next chunk of a stored file. The chunk is empty at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum SnapshotRequest {
-    /// Reads the next chunk of a stored etcd snapshot. The chunk is empty at the end.
-    Read {
+pub enum FileRequest {
+    /// Reads an etcd snapshot.
+    EtcdSnapshot {
         /// The id of the etcd snapshot: the public key that it is encrypted to, in hexadecimal.
         id: String,
+        /// The byte offset to read from.
+        offset: u64,
+    },
+    /// Reads a file of a bundle or an OS image.
+    Artifact {
+        /// The SHA-256 of the file, in hexadecimal.
+        sha256: String,
         /// The byte offset to read from.
         offset: u64,
     },
@@ -90,6 +97,6 @@ pub trait Backend: Send + Sync + 'static {
     /// batch is empty if this server does not have them. Fails on an I/O error.
     async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>>;
 
-    /// Serves a chunk of an etcd snapshot.
-    async fn snapshot(&self, from: ServerId, request: SnapshotRequest) -> Result<Bytes, SignError>;
+    /// Serves a chunk of a stored file.
+    async fn read_file(&self, from: ServerId, request: FileRequest) -> Result<Bytes, SignError>;
 }

@@ -76,7 +76,7 @@ enum Lane {
     Bulk,
     Control,
     Logs,
-    Snapshots,
+    Files,
 }
 
 const fn lane(call: PeerCall) -> Lane {
@@ -88,7 +88,7 @@ const fn lane(call: PeerCall) -> Lane {
         PeerCall::InstallSnapshot | PeerCall::Forward => Lane::Bulk,
         PeerCall::Progress | PeerCall::HandOver => Lane::Control,
         PeerCall::ReadLog | PeerCall::ReadAudit => Lane::Logs,
-        PeerCall::EtcdSnapshot => Lane::Snapshots,
+        PeerCall::EtcdSnapshot | PeerCall::Artifact => Lane::Files,
     }
 }
 
@@ -186,10 +186,20 @@ impl Client {
     /// Sends one request and waits for its response.
     async fn invoke<A: DeserializeOwned>(
         &self,
-        (to, peer, within): (ServerId, &Peer, Duration),
+        target: (ServerId, &Peer, Duration),
         peer_request: &PeerRequest,
         attachments: Vec<Vec<u8>>,
     ) -> Result<A, TransportError> {
+        self.invoke_for_attachment(target, peer_request, attachments).await.map(|(answer, _)| answer)
+    }
+
+    /// Sends one request, and returns its response and the response's attachment.
+    async fn invoke_for_attachment<A: DeserializeOwned>(
+        &self,
+        (to, peer, within): (ServerId, &Peer, Duration),
+        peer_request: &PeerRequest,
+        attachments: Vec<Vec<u8>>,
+    ) -> Result<(A, Vec<u8>), TransportError> {
         let (started, call) = (Instant::now(), peer_request.call());
         let (connection, envelope) = self.connection(peer_request, to, peer)?;
         let question = peer_request.to_wire(envelope, attachments);
@@ -206,7 +216,8 @@ impl Client {
         connection.metrics().record(call, sent_bytes, outcome);
         // If the response cannot be parsed, the peer runs another release or is broken.
         let unknown = |_| TransportError::Unreachable("cannot decode the response".to_owned());
-        serde_json::from_slice(&result?.json).map_err(unknown)
+        let response = result?;
+        Ok((serde_json::from_slice(&response.json).map_err(unknown)?, response.attachment))
     }
 
     fn connection(

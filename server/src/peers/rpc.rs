@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::agent_logs::LogRequest;
-use super::backend::SnapshotRequest;
+use super::backend::FileRequest;
 use super::start_check::{Announcement, StartId};
 use crate::telemetry::metrics::PeerCall;
 
@@ -82,8 +82,8 @@ pub enum MemberRequest {
     /// Reads the audit records after this sequence number, so that a server can fetch those that it
     /// missed while it was down.
     ReadAudit(u64),
-    /// Reads a chunk of an etcd snapshot.
-    Snapshot(SnapshotRequest),
+    /// Reads a chunk of a stored file. The response carries it as its attachment.
+    ReadFile(FileRequest),
 }
 
 impl PeerRequest {
@@ -101,7 +101,8 @@ impl PeerRequest {
             Self::Member(MemberRequest::HandOver(_)) => PeerCall::HandOver,
             Self::Member(MemberRequest::ReadLog(_)) => PeerCall::ReadLog,
             Self::Member(MemberRequest::ReadAudit(_)) => PeerCall::ReadAudit,
-            Self::Member(MemberRequest::Snapshot(_)) => PeerCall::EtcdSnapshot,
+            Self::Member(MemberRequest::ReadFile(FileRequest::EtcdSnapshot { .. })) => PeerCall::EtcdSnapshot,
+            Self::Member(MemberRequest::ReadFile(FileRequest::Artifact { .. })) => PeerCall::Artifact,
             Self::ReadClock => PeerCall::ReadClock,
             Self::AnnounceStart(_) => PeerCall::AnnounceStart,
             Self::ConfirmStart(..) => PeerCall::ConfirmStart,

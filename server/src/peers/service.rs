@@ -230,7 +230,13 @@ impl<M: Machine> PeerServer<M> {
             )));
         }
         match peer_request {
-            MemberRequest::Snapshot(peer_request) => json_response(&self.backend.snapshot(from, peer_request).await),
+            MemberRequest::ReadFile(peer_request) => {
+                let (outcome, attachment) = match self.backend.read_file(from, peer_request).await {
+                    Ok(chunk) => (Ok(()), chunk.0),
+                    Err(error) => (Err(error), Vec::new()),
+                };
+                Ok(InvokeResponse { attachment, ..json_response(&outcome)? })
+            }
             MemberRequest::Progress => json_response(&self.backend.progress()),
             MemberRequest::HandOver(next) => {
                 tracing::info!(from, next, "peer requested a leadership transfer");
@@ -359,7 +365,7 @@ fn address(envelope: Option<&Envelope>) -> Peer {
 
 fn json_response(answer: &impl Serialize) -> Result<InvokeResponse, Status> {
     let json = serde_json::to_vec(answer).map_err(|error| Status::internal(error.to_string()))?;
-    Ok(InvokeResponse { json })
+    Ok(InvokeResponse { json, attachment: Vec::new() })
 }
 
 fn malformed(error: Malformed) -> Status {

@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use axum::{Extension, Router};
@@ -25,6 +25,9 @@ pub(crate) const HEADER_BYTES_MAX: usize = 16 * 1024;
 const CONNECTION_LIFETIME_MAX: Duration = Duration::from_secs(60);
 /// The lifetime of a connection with a download: enough for 3 MiB at 10 KB/s.
 const DOWNLOAD_LIFETIME_MAX: Duration = Duration::from_secs(5 * 60);
+/// The slowest rate at which a large file can be downloaded, in bytes per second. It is the share of
+/// each of 500 machines on a 1 Gbit/s link.
+const LARGE_FILE_RATE_MIN: u64 = 250_000;
 /// Time allowed for in-flight responses after shutdown is requested.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
 
@@ -32,19 +35,25 @@ pub(crate) const GRACE: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Remote(pub(crate) IpAddr);
 
-/// A request extension with which a handler marks its response as a long download.
+/// A request extension with which a handler marks its response as a long download. It holds the
+/// connection's additional lifetime in seconds.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Download(Arc<AtomicBool>);
+pub(crate) struct Download(Arc<AtomicU64>);
 
 impl Download {
     /// Marks the response as a download, which extends the connection's lifetime by
     /// `DOWNLOAD_LIFETIME_MAX`.
     pub(crate) fn mark_started(&self) {
-        self.0.store(true, Ordering::Relaxed);
+        self.mark_started_with_size(0);
     }
 
-    fn has_started(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
+    /// Marks the response as a download of `bytes`, and extends the connection's lifetime accordingly.
+    pub(crate) fn mark_started_with_size(&self, bytes: u64) {
+        self.0.fetch_max(DOWNLOAD_LIFETIME_MAX.as_secs().max(bytes / LARGE_FILE_RATE_MIN), Ordering::Relaxed);
+    }
+
+    fn lifetime(&self) -> Duration {
+        Duration::from_secs(self.0.load(Ordering::Relaxed))
     }
 }
 
@@ -98,11 +107,11 @@ where
         () = sleep(CONNECTION_LIFETIME_MAX) => {}
     }
     connection.as_mut().graceful_shutdown();
-    if download.has_started() {
+    if !download.lifetime().is_zero() {
         tokio::select! {
             _ = connection.as_mut() => return,
             () = shutdown.cancelled() => {}
-            () = sleep(DOWNLOAD_LIFETIME_MAX) => {}
+            () = sleep(download.lifetime()) => {}
         }
     }
     let _ = timeout(GRACE, connection).await;

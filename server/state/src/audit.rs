@@ -73,6 +73,7 @@ impl Action {
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
+            Command::WipeDisk(it) => it.describe(&node(&it.node)),
             Command::SubmitJob(it) => msg::job_for_node(&it.kind, &it.argument, &node(&it.node)),
             Command::CancelJob(it) => it.job.to_message(),
             Command::RenewCertificates(it) => {
@@ -121,7 +122,10 @@ impl Action {
             Command::EndEpoch(it) => msg::data_key(&it.epoch),
             Command::RotateCa(_) | Command::FinishCaRotation(_) => msg::fleet_cas(),
             Command::FinishServerUpgrade(_) => msg::state_version(),
+            Command::AddArtifact(it) => it.describe(),
+            Command::DeleteArtifact(it) => it.describe(),
             Command::RetryNode(_)
+            | Command::RecordArtifactCopies(_)
             | Command::IssueCertificate(_)
             | Command::RenewIdentity(_)
             | Command::RecordHello(_)
@@ -136,6 +140,7 @@ impl Action {
             | Command::ReconcileMachine(_)
             | Command::RecordClusterVersion(_)
             | Command::AdvanceMaintenance(_)
+            | Command::AdvanceInstall(_)
             | Command::AdvanceRestore(_)
             | Command::CheckUpdate(_)
             | Command::CheckVirtualIp(_)

@@ -249,10 +249,16 @@ commands! {
     AdvanceRestore: Spares -> (),
     AdoptNode: Changes -> (),
     IssueKubeletCertificate: Changes -> crate::NodeName,
+    AdvanceInstall: Changes -> (),
+    WipeDisk: Spares -> (),
     RecordClock: Spares -> (),
     RecordLostEntries: Spares -> (),
+    AddArtifact: Adds -> (),
+    DeleteArtifact: Spares -> (),
+    RecordArtifactCopies: Spares -> (),
 }
 
+pub use crate::artifacts::commands::{AddArtifact, DeleteArtifact, RecordArtifactCopies};
 pub use crate::certificate_renewal::commands::RenewCertificates;
 pub use crate::clusters::commands::Applied;
 pub use crate::clusters::commands::DeleteCluster;
@@ -302,6 +308,7 @@ pub use crate::fleet::commands::ResealSecrets;
 pub use crate::fleet::commands::Resealed;
 pub use crate::fleet::commands::RotateCa;
 pub use crate::fleet::commands::StartEpoch;
+pub use crate::install::commands::{AdvanceInstall, WipeDisk};
 pub use crate::jobs::commands::CancelJob;
 pub use crate::jobs::commands::GrantLock;
 pub use crate::jobs::commands::ReleaseLock;

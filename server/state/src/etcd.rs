@@ -61,7 +61,7 @@ pub fn is_peer_url_of(url: &str, address: &str) -> bool {
 }
 
 /// Checks whether one of the member's peer URLs has one of these addresses.
-fn is_at(watched: &WatchedMember, addresses: &[String]) -> bool {
+pub(crate) fn is_at(watched: &WatchedMember, addresses: &[String]) -> bool {
     watched.member.peer_urls.iter().any(|url| addresses.iter().any(|address| is_peer_url_of(url, address)))
 }
 

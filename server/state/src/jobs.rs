@@ -29,7 +29,7 @@ impl State {
     /// waiting for another job or for a cluster lock.
     pub fn is_due(&self, node: &Node, job: &Job) -> bool {
         // A re-enrolled worker keeps its jobs, but must join first.
-        let joins_first = node.is_returning() && !job.kind.is_step() && !node.has_joined();
+        let joins_first = node.is_returning() && !job.kind.is_step() && !job.kind.is_install() && !node.has_joined();
         !joins_first && node.locked.is_none() && node.is_unblocked(job) && self.may_run(node, job.kind)
     }
 

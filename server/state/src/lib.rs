@@ -34,6 +34,7 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "every match must handle a new variant explicitly")]
 
+mod artifacts;
 pub mod audit;
 pub mod bytes;
 mod certificate_renewal;
@@ -50,6 +51,7 @@ pub mod fleet;
 mod hash;
 pub mod id;
 mod index;
+pub mod install;
 pub mod jobs;
 pub mod join;
 pub mod limits;

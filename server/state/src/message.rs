@@ -77,6 +77,7 @@ mod common;
 pub(crate) mod msg {
     pub(crate) use super::common::*;
     pub(crate) use crate::{
+        artifacts::messages::*,
         audit::messages::*,
         certificate_renewal::messages::*,
         clusters::messages::*,
@@ -86,6 +87,7 @@ pub(crate) mod msg {
         etcd::messages::*,
         etcd_backup::messages::*,
         fleet::messages::{data_keys::*, *},
+        install::messages::*,
         jobs::messages::*,
         join::messages::*,
         maintenance::messages::*,
@@ -100,6 +102,7 @@ pub(crate) mod msg {
 
 fn render(code: &str, arguments: &[Message]) -> Option<String> {
     [
+        crate::artifacts::messages::render,
         audit::messages::render,
         fleet::messages::render,
         certificate_renewal::messages::render,
@@ -112,6 +115,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         etcd::messages::render,
         etcd_backup::messages::render,
         identity::render,
+        crate::install::messages::render,
         jobs::messages::render,
         join::messages::render,
         maintenance::messages::render,

@@ -29,6 +29,8 @@ pub enum Phase {
     Denied,
     /// The machine is approved, but its agent has not connected yet.
     Approved,
+    /// The machine needs an operating system or the node software before its preflight checks.
+    Installing,
     /// The node's preflight report is being evaluated, or blocks the join.
     Preflight,
     /// The node's cluster has no control-plane node yet.

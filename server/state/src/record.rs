@@ -2,6 +2,7 @@
 
 pub mod event;
 
+pub use crate::artifacts::StoredArtifact;
 pub use crate::audit::record::{AuditExport, AuditLog, AuditRecord};
 pub use crate::clusters::record::api_access::{CsrRecord, Hold, LinkCondition, LinkStatus};
 pub use crate::clusters::record::condition::{ClusterHealth, Condition};
@@ -20,6 +21,7 @@ pub use crate::etcd::record::{EtcdProblem, EtcdRemoval, EtcdView, WatchedMember}
 pub use crate::etcd_backup::record::{DiscardedSnapshot, Snapshot, SnapshotContent, SnapshotKey, Snapshots};
 pub use crate::fleet::backups::{BackupSchedule, Backups, StoredBackup};
 pub use crate::fleet::record::{Fleet, PreviousCas, Rollback, SealedSecret};
+pub use crate::install::record::{NodeInstall, PossibleMember};
 pub use crate::jobs::record::Task;
 pub use crate::jobs::record::{Evidence, Job, JobInput, JobState};
 pub use crate::nodes::record::connection::Attachment;

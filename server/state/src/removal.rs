@@ -286,11 +286,14 @@ impl State {
         self.refresh_cluster(cluster);
     }
 
-    /// Returns why an approved machine must not begin its join yet: an old Node with its name is
-    /// still to be deleted, or the control-plane node that it replaces has not been removed.
+    /// Returns why an approved machine must not begin its join yet: it is being installed, an old Node
+    /// with its name is still to be deleted, or the control-plane node that it replaces has not been
+    /// removed.
     pub fn join_blocker(&self, node: &Node) -> Option<Message> {
         let place = node.placement()?;
-        if node.has_left() {
+        if let Some((why, _)) = self.install_status(node) {
+            return Some(why);
+        } else if node.has_left() {
             return Some(msg::node_is_being_removed());
         } else if self.clusters.get(&place.cluster)?.nodes_to_delete.contains(&place.name) {
             return Some(msg::join_waits_for_deletion());

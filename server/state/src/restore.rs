@@ -66,7 +66,7 @@ impl Restore {
     }
 
     /// Returns the node's newest job of this kind that belongs to this restore.
-    fn job<'a>(&self, node: &'a Node, kind: JobKind) -> Option<&'a Job> {
+    pub(crate) fn job<'a>(&self, node: &'a Node, kind: JobKind) -> Option<&'a Job> {
         let is_own = |job: &&Job| matches!(job.task(), Some(Task::Restore(it)) if it.id == self.target.id);
         node.jobs.iter().filter(is_own).rfind(|job| job.kind == kind)
     }
@@ -127,6 +127,10 @@ impl State {
         // A simulated machine would report success, and real control planes would be stopped.
         if cluster.restored_snapshot().is_none_or(|snapshot| snapshot.content.simulated != target.simulated) {
             return enter(RestoreStage::Aborted, msg::restore_mixes_simulated(&target.label()));
+        }
+        if let Some((why, fails)) = self.install_status(target) {
+            let text = msg::detail(&target.label(), &why);
+            return if fails { RestoreProgress::Blocked(text) } else { RestoreProgress::Waiting(text) };
         }
         if let Some(why) = why_unable(target, JobKind::PrepareRestore) {
             return RestoreProgress::Blocked(msg::restore_target_unable(&target.label(), &why));
@@ -206,7 +210,8 @@ impl State {
         }
         let is_held = |node: &Node| node.steps.is_empty() && cluster.why_control_planes_wait().is_some();
         let waiting = connected().filter(|node| node.is_control_plane() && !node.has_joined());
-        let (stuck, joining): (Vec<&Node>, Vec<&Node>) = waiting.partition(|it| needs_user(it) || is_held(it));
+        let is_stuck = |it: &&Node| self.install_status(it).map_or_else(|| needs_user(it), |(_, fails)| fails);
+        let (stuck, joining): (Vec<&Node>, Vec<&Node>) = waiting.partition(|it| is_stuck(it) || is_held(it));
         if !joining.is_empty() {
             let text = |node: &&Node| msg::detail(&node.label(), &node.phase);
             return RestoreProgress::Waiting(msg::restore_joining(&Message::list(joining.iter().map(text))));

@@ -44,7 +44,7 @@ pub enum Change {
     Server(u64),
     /// An event was added.
     Event(u64),
-    /// The fleet's record, its data keys or the servers' state hashes changed.
+    /// The fleet's record, its data keys, its artifacts or the servers' state hashes changed.
     Fleet,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
@@ -108,6 +108,9 @@ pub struct State {
     /// The state of the scheduled backups.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub backups: crate::record::Backups,
+    /// The uploaded bundles and OS images, sorted by kind, name and architecture.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub artifacts: Vec<crate::record::StoredArtifact>,
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub(crate) queue_events: QueueEvents,
     /// The enrolment tokens, by public ID.

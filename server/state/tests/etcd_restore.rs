@@ -5,8 +5,8 @@ mod histories;
 use muster_state::{
     ClusterId, NodeId, PauseReason, Refusal,
     command::{
-        AdvanceRestore, ControlMaintenance, JobOutcome, MaintenanceAction, RecordApiAccess, RecordDisconnection,
-        RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
+        AdvanceRestore, ControlMaintenance, EtcdObserved, JobOutcome, MaintenanceAction, ObserveEtcd, RecordApiAccess,
+        RecordDisconnection, RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
     },
     record::{Attachment, Cluster, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
     restore::RestoreProgress,
@@ -339,4 +339,39 @@ fn restore_reports_a_disconnected_worker_that_has_yet_to_register_again() {
         "{:?}",
         world.state.restore_progress(cluster(&world), world.now_ms)
     );
+}
+
+#[test]
+fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_is_prepared() {
+    use muster_cluster::{enums::SoftwareSource, install::Install};
+    use muster_state::{command::AdvanceInstall, command::Enrol, command::WipeDisk, facts::Facts, record::Task};
+
+    let mut world = with_snapshot();
+    world.done(crate::artifacts::add(crate::artifacts::os_image("debian")));
+    let software = Some(SoftwareSource::Packages);
+    world.set_install(&Install { software, os_image: "debian".into(), ..Install::default() });
+    let stored = world.state.clusters.get_mut(&c1()).unwrap();
+    stored.snapshots.kept[0].content.kubernetes_version = "v1.35.4".into();
+    stored.snapshots.kept[0].content.simulated = false;
+    (1..=3).for_each(|machine| disconnect(&mut world, &id(machine)));
+    world.done(ObserveEtcd { cluster: c1(), after: 0, seen: EtcdObserved::Nothing("timeout".into()) });
+    // The machine of cp1 has a new disk.
+    let facts = |runs_from_memory| Facts { architecture: "x86_64".into(), runs_from_memory, ..world::facts(1) };
+    let target = world.done(Enrol { facts: facts(true), ..world::enrol(7, None) }).node;
+    world.done(on(&world, 7, restore(&["cp1", "cp2", "cp3"])));
+    let wipe = WipeDisk { node: target.clone(), disk: Some("naa.1".into()), facts_revision: 1 };
+    assert!(matches!(world.apply(wipe), Err(Refusal::Etcd(_))), "a disk with data may be the newest copy");
+
+    for (runs_from_memory, kind) in [(true, JobKind::InstallOs), (false, JobKind::InstallSoftware)] {
+        let hello = world::hello(&target, facts(runs_from_memory));
+        world.done(RecordHello { stream: Some(STREAM), simulated: false, ..hello });
+        advance(&mut world);
+        world.done(AdvanceInstall { node: target.clone() });
+        let jobs: Vec<_> = world.node(&target).open_jobs().collect();
+        let [job] = jobs[..] else { panic!("{jobs:?}") };
+        let has_version = matches!(job.task(), Some(Task::Install(argument)) if argument.contains("v1.35.4"));
+        assert_eq!(has_version, kind == JobKind::InstallSoftware);
+        end_job(&mut world, 7, kind, driver::done(None));
+    }
+    assert!(world.node(&target).open_jobs().any(|job| job.kind == JobKind::PrepareRestore));
 }

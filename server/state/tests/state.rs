@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod approval;
+mod artifacts;
 mod auditing;
 mod certificates;
 mod cloned_identity;
@@ -19,6 +20,7 @@ mod etcd_restore;
 mod golden;
 mod hardware;
 mod importing;
+mod install;
 mod jobs;
 mod join_commands;
 mod join_windows;

@@ -33,7 +33,7 @@ mount --make-rprivate /
 mkdir -p "$ROOT"
 mount -o loop "$DIRECTORY/disk" "$ROOT"
 cd "$ROOT"
-[ -d usr ] || install_system "$(realpath "$K8S_LAB/root")"
+[ -d usr ] || install_system "$(realpath "$IMAGE")"
 mount -t overlay -o "lowerdir=$(<.overlay/image)/usr,upperdir=.overlay/upper,workdir=.overlay/work" overlay usr
 mount -t proc proc proc
 mount --bind proc/sys/net proc/sys/net

@@ -10,16 +10,22 @@ host_mirror() {
     awk '$1 == "URIs:" { print $2; exit } $1 == "deb" { for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\//) { print $i; exit } }'
 }
 
-# Unpacks packages, verified by Debian's signature, without their dependencies.
-from_debian() { # DIRECTORY RELEASE PACKAGE…
-  local apt=$1/apt package
+# Downloads packages, verified by Debian's signature, without their dependencies.
+download_from_debian() { # DIRECTORY RELEASE PACKAGE…
+  local apt=$1/apt
   local options=(--quiet -o Dir::Etc::sourcelist="$apt/sources.list" -o Dir::Etc::sourceparts=- -o Dir::Etc::preferencesparts=-
     -o Dir::State::lists="$apt/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$apt/cache" -o APT::Sandbox::User=root
     -o Debug::NoLocking=1 -o Acquire::Languages=none -o Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false)
   mkdir -p "$apt"/{lists,cache/archives}/partial
   echo "deb [signed-by=$KEYRING] $(host_mirror) $2 main" >"$apt/sources.list"
   apt-get "${options[@]}" update
-  (cd "$apt" && apt-get "${options[@]}" download "${@:3}")
-  for package in "$apt"/*.deb; do dpkg-deb -x "$package" "$1"; done
+  (cd "$1" && apt-get "${options[@]}" download "${@:3}")
   rm -r "$apt"
+}
+
+# Unpacks such packages.
+from_debian() { # DIRECTORY RELEASE PACKAGE…
+  local package
+  download_from_debian "$@"
+  for package in "$1"/*.deb; do dpkg-deb -x "$package" "$1"; rm "$package"; done
 }

@@ -66,3 +66,20 @@ workload() { # NAME REPLICAS ALLOWED [NODE]: ALLOWED of its Pods may be unavaila
     kubectl apply -f - >/dev/null
   kubectl rollout status "deployment/$1" --timeout 3m | tail -n 1
 }
+
+serve_repository() { background python3 -m http.server --bind 192.0.2.1 --directory "$WORK/repository" 8000 >"$WORK/files.log" 2>&1; }
+# Publishes an apt repository in upstream's layout through `serve_repository`, and sets REPOSITORY to the cluster file's value for it.
+sign_repository() { # DIRECTORY VERSION
+  command -v gpg >/dev/null || die "gpg is missing: apt-get install gpg gpg-agent"
+  local directory=$WORK/repository/v${2%.*}/deb key
+  mkdir -p "$directory"; mkdir -m 700 "$WORK/gnupg"
+  ln -s "$1"/* "$directory/"
+  sign() { gpg --homedir "$WORK/gnupg" --batch --quiet --pinentry-mode loopback --passphrase '' "$@" 8>&-; }
+  sign --quick-generate-key lab ed25519
+  sign --armor --export >"$WORK/repository/key.asc"
+  printf 'Date: %s\nSHA256:\n %s %s Packages\n' "$(date -Ru)" "$(sha256sum <"$1/Packages" | cut -d' ' -f1)" "$(wc -c <"$1/Packages")" |
+    sign --clearsign >"$directory/InRelease"
+  gpgconf --homedir "$WORK/gnupg" --kill all
+  key="{ url: \"http://192.0.2.1:8000/key.asc\", sha256: \"$(sha256sum <"$WORK/repository/key.asc" | cut -d' ' -f1)\" }"
+  REPOSITORY="{ url: \"http://192.0.2.1:8000/v{minor}/{format}/\", signingKey: $key }"
+}

@@ -85,7 +85,7 @@ fn configuration_changes_are_rolled_out_and_bad_ones_are_rolled_back() -> Result
 }
 
 #[test]
-#[ignore = "e2e: needs root and real Kubernetes"]
+#[ignore = "long: takes 6 minutes"]
 fn configuration_changes_keep_needed_encryption_keys_and_local_changes() -> Result<()> {
     run_lab("1.34.3", "reconfigure.sh", &["encryption", "drift"])
 }
@@ -97,7 +97,13 @@ fn one_command_restores_a_cluster_that_has_lost_2_of_3_control_planes() -> Resul
 }
 
 #[test]
-#[ignore = "e2e: needs root and real Kubernetes"]
+#[ignore = "long: seven machines need both cores for 8 minutes"]
 fn tunnels_through_agents_support_joining_repairing_etcd_draining_and_upgrading() -> Result<()> {
     run_lab("1.33.4", "tunnel.sh", &[])
+}
+
+#[test]
+#[ignore = "e2e: needs root and real Kubernetes"]
+fn plain_machines_form_a_cluster_from_a_bundle_and_are_upgraded_from_another() -> Result<()> {
+    run_lab("1.33.4", "bundle.sh", &["damaged", "garbage-collection", "upgrade"])
 }

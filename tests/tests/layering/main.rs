@@ -90,8 +90,8 @@ const COMPONENTS: &[(&str, &str)] = &[
 /// The top-level modules of `muster-server` that hold one feature each. A submodule named `api`,
 /// `wire`, `controller`, `kubernetes` or `config` belongs to the component of that name. All other
 /// submodules belong to the component `features`.
-const FEATURES: &str = "audit certificate_renewal clusters context enrolment etcd_backup fleet jobs join maintenance restore \
-                        nodes servers users";
+const FEATURES: &str = "artifacts audit certificate_renewal clusters context enrolment etcd_backup fleet jobs join \
+                        maintenance restore nodes servers users";
 
 /// Packages under `server/` that are components, each with its modules that count as separate
 /// components.

@@ -5,6 +5,7 @@
 
 mod admission;
 mod agent_failover;
+mod artifacts;
 mod certificates;
 mod clocks;
 mod cluster_restore;
@@ -28,6 +29,7 @@ mod free_text;
 mod hosted_dashboard;
 mod identities;
 mod impersonation;
+mod install;
 mod interactive_demo;
 mod jobs;
 mod kubectl;

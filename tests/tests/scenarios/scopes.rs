@@ -17,7 +17,7 @@ use tonic::{Code, Status, client::Grpc, transport::Channel};
 
 /// The RPCs that answer for the caller's clusters, or skip what is outside them.
 const FILTERED: &str = "GetStatus Watch ListClusters ListNodes ListTokens ListJobs ListLocks ListEvents WatchEvents \
-                        ApproveNodes RemovePendingNodes";
+                        ApproveNodes RemovePendingNodes ListArtifacts";
 /// The RPCs that act only on the caller's own account.
 const OWN_ACCOUNT: &str = "RenewUser CreateDashboardLink";
 

@@ -1,7 +1,8 @@
-//! Fetches the target version of kubeadm, kubelet and kubectl. They come from user-provided files
-//! if there are any, and otherwise from the machine's package repositories. They are kept in a
+//! Fetches the target version of kubeadm, kubelet and kubectl. They come from a bundle or from
+//! user-provided files if there are any, and otherwise from package repositories. They are kept in a
 //! staging directory until a job installs them.
 
+use muster_cluster::artifact::FROM_SERVERS;
 use muster_cluster::maintenance::upgrade::NamedFile;
 
 use super::checkpoint::STAGE;
@@ -37,6 +38,11 @@ pub(super) const ALL: [Program; 3] = [KUBEADM, KUBELET, KUBECTL];
 /// The path of a download whose digest has not been verified yet.
 pub(super) const PARTIAL: &str = "/var/lib/muster-upgrade/download";
 
+/// The directory for new binaries.
+const BIN_DIR: &str = "/usr/local/bin";
+/// The directory for new binaries on a system where [`BIN_DIR`] is read-only or `noexec`.
+const FALLBACK_BIN_DIR: &str = "/opt/bin";
+
 /// curl's arguments. A transfer is aborted if it is slower than 1 byte per second for 1 minute.
 const CURL: [&str; 8] = ["-fsSL", "--retry", "5", "--connect-timeout", "20", "--speed-time", "60", "-o"];
 const WGET: [&str; 6] = ["-q", "-t", "5", "-T", "60", "-O"];
@@ -67,6 +73,35 @@ impl Upgrade<'_> {
         self.target.files.iter().any(|file| ALL.iter().any(|program| program.name == file.name))
     }
 
+    /// Checks that the target has files for this machine if it needs them, and that the machine can
+    /// unpack them.
+    pub(super) fn check_sources(&self) -> Result<(), JobResult> {
+        let (version, architecture) = (&self.target.version, std::env::consts::ARCH);
+        if self.uses_bundle() && self.file_of(KUBELET).is_err() {
+            let message = format!("there is no bundle {version} for {architecture}: run `muster bundle upload`");
+            return Err(failed(Cause::InvalidConfiguration, message));
+        }
+        let is_needed = self.files().any(|file| file.name.ends_with(".tar.gz"));
+        match ["tar", "gzip"].into_iter().find(|tool| is_needed && !self.host.has_program(tool)) {
+            Some(tool) => {
+                let message = format!("the agent needs {tool} to unpack the runtime: install the package {tool}");
+                Err(failed(Cause::PreflightFailed, message))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the directory for binaries that the machine does not have yet.
+    pub(super) fn bin_dir(&self) -> &'static str {
+        let volume = self.host.volume(BIN_DIR);
+        if volume.read_only || volume.no_exec { FALLBACK_BIN_DIR } else { BIN_DIR }
+    }
+
+    /// Returns the path at which `program` is or will be installed.
+    pub(super) fn installed_path(&self, program: Program) -> String {
+        self.host.program_path(program.name).unwrap_or_else(|| format!("{}/{}", self.bin_dir(), program.name))
+    }
+
     /// Checks whether `version` is the target version, ignoring a distribution's `+` build suffix.
     pub(super) fn is_target(&self, version: &str) -> bool {
         version.strip_prefix(&self.target.version).is_some_and(|rest| rest.is_empty() || rest.starts_with('+'))
@@ -88,11 +123,14 @@ impl Upgrade<'_> {
     }
 
     /// Returns the binaries among `programs` that are not at the target version yet. Omits kubectl
-    /// if it is not installed or cannot be downloaded.
+    /// if it cannot be downloaded, or if an upgrade finds it not installed.
     pub(super) async fn outdated(&self, programs: &[Program]) -> Vec<Program> {
         let mut outdated = Vec::new();
         for program in programs.iter().copied() {
-            if (program == KUBECTL && !self.host.has_program(KUBECTL.name)) || self.is_installed(program).await {
+            let is_unused = program == KUBECTL && !self.is_install() && !self.host.has_program(KUBECTL.name);
+            // The packages also provide the kubelet's unit and the CNI plugins.
+            let lacks_package = self.is_install() && !self.uses_files() && self.installer_of(program).await.is_none();
+            if is_unused || (!lacks_package && self.is_installed(program).await) {
                 continue;
             }
             let is_wanted = match (program == KUBECTL, self.uses_files()) {
@@ -144,6 +182,7 @@ impl Upgrade<'_> {
         let message = match self.host.program_path(name) {
             _ if stage.read_only => format!("{STAGE} is on a read-only file system: mount it read-write"),
             _ if stage.no_exec => format!("binaries cannot run from {STAGE}: mount it without noexec"),
+            None if self.is_install() => return self.check_writable(self.bin_dir()),
             None => format!("there is no {name} on this machine to replace: install it"),
             Some(path) if self.host.volume(&path).read_only => {
                 format!("{path} is on a read-only file system: upgrade this machine to {wanted} with a new OS image")
@@ -151,6 +190,12 @@ impl Upgrade<'_> {
             Some(_) => return Ok(()),
         };
         Err(failed(Cause::PreflightFailed, message))
+    }
+
+    /// Checks that binaries can be installed in `directory`.
+    pub(super) fn check_writable(&self, directory: &str) -> Result<(), JobResult> {
+        let message = format!("{directory} is on a read-only file system: mount a writable one there");
+        if self.host.volume(directory).read_only { Err(failed(Cause::PreflightFailed, message)) } else { Ok(()) }
     }
 
     async fn check_staged(&self, program: Program) -> Result<(), JobResult> {
@@ -199,6 +244,9 @@ impl Upgrade<'_> {
     /// Downloads `file` to `path`. The file appears at `path` only after its digest has been
     /// verified.
     pub(super) async fn download(&self, file: &NamedFile, path: &str) -> Result<(), JobResult> {
+        if file.url == FROM_SERVERS {
+            return Box::pin(crate::artifact::download(self.host, file, path, &self.job.stop, self.reporter)).await;
+        }
         if self.has_digest(path, file).await {
             return Ok(());
         }
@@ -252,11 +300,15 @@ impl Upgrade<'_> {
 
     /// Atomically replaces the installed binary with the file `with`.
     pub(super) async fn replace(&self, program: Program, with: &str) -> Result<(), JobResult> {
-        let path = self.host.program_path(program.name).unwrap_or_else(|| format!("/usr/bin/{}", program.name));
+        self.install_file(with, &self.installed_path(program)).await
+    }
+
+    /// Atomically and durably creates or replaces `path` with the flushed file `with`.
+    pub(super) async fn install_file(&self, with: &str, path: &str) -> Result<(), JobResult> {
         self.reporter.line(format!("[install] {path}"));
-        self.host.copy(with, &path, EntryKind::File).map_err(write_failure(&path))?;
+        self.host.copy(with, path, EntryKind::File).map_err(write_failure(path))?;
         // With SELinux, the file has the staging directory's label, which systemd may not execute.
-        first_line(self.host, "restorecon", &[&path]).await;
+        first_line(self.host, "restorecon", &[path]).await;
         Ok(())
     }
 }

@@ -4,14 +4,16 @@
 use std::time::Duration;
 
 use futures_util::future::{join_all, join3};
+use muster_cluster::artifact::FROM_SERVERS;
 use muster_cluster::drift::Addon;
-use muster_cluster::maintenance::upgrade::NamedFile;
 use muster_cluster::release::problem::{Problem, ProblemKind};
 use tokio::time::timeout;
 
+use super::archives::is_archive;
 use super::binaries::{self, Program};
 use super::checkpoint::STAGE;
 use super::download_limit::{MIB, reserved_bytes};
+use super::runtime::is_runtime_file;
 use super::{Upgrade, done, failed, map_failure_message};
 use crate::kubeadm::Cause;
 use crate::kubeadm::preflight::unreachable_registry;
@@ -22,6 +24,8 @@ use crate::report::{JobResult, Observations};
 const NETWORK_TIMEOUT: Duration = Duration::from_secs(45);
 /// A lower bound for the size of the downloaded and unpacked packages.
 const PACKAGES_BYTES: u64 = 200 * MIB;
+/// The size of a compressed file and its unpacked binaries, as a multiple of the file's size.
+const UNPACKED_FACTOR: u64 = 4;
 
 /// Converts a failed `outcome` into a problem of this `kind` for the `check-update` job's report.
 fn problem<T>(kind: ProblemKind, outcome: Result<T, JobResult>) -> Option<Problem> {
@@ -35,10 +39,6 @@ async fn with_timeout(subject: &str, check: impl Future<Output = Vec<Problem>>) 
         let text = format!("{subject} could not be checked within {} s", NETWORK_TIMEOUT.as_secs());
         vec![Problem { kind: ProblemKind::Warning, text }]
     })
-}
-
-fn is_archive(file: &NamedFile) -> bool {
-    file.name.ends_with(".tar")
 }
 
 impl Upgrade<'_> {
@@ -69,7 +69,8 @@ impl Upgrade<'_> {
 
     /// Checks that the user-provided files are complete, reachable and fit on the disk.
     async fn file_problems(&self, programs: &[Program]) -> Vec<Problem> {
-        let (mut files, mut problems) = (Vec::from_iter(self.files().filter(|file| is_archive(file))), Vec::new());
+        let mut files = Vec::from_iter(self.files().filter(|file| is_archive(file) || is_runtime_file(file)));
+        let mut problems = Vec::new();
         for program in programs.iter().filter(|_| self.uses_files()) {
             match self.file_of(*program) {
                 Ok(file) => files.push(file),
@@ -78,13 +79,14 @@ impl Upgrade<'_> {
         }
         let mut probes = Vec::new();
         for file in &files {
-            probes.push(self.probe(&file.url));
+            probes.push(async { if file.url == FROM_SERVERS { Ok(file.size) } else { self.probe(&file.url).await } });
         }
         let (mut binaries, mut largest) = (0_u64, 0_u64);
         for (file, size) in files.iter().zip(join_all(probes).await) {
             let bytes = size.as_ref().map_or(0, |bytes| *bytes);
             largest = largest.max(bytes);
-            binaries = binaries.saturating_add(if is_archive(file) { 0 } else { bytes });
+            let factor = if file.name.ends_with(".gz") { UNPACKED_FACTOR } else { u64::from(!is_archive(file)) };
+            binaries = binaries.saturating_add(bytes.saturating_mul(factor));
             let describe = |why: String| format!("the file {} cannot be fetched: {why}", file.name);
             problems.extend(problem(ProblemKind::Error, size.map_err(|it| map_failure_message(it, describe))));
         }

@@ -17,7 +17,7 @@ use crate::kubeadm::control_plane::PODS;
 use crate::report::JobResult;
 
 /// The staging directory for one target version's binaries, packages and checkpoints. It is deleted
-/// once the kubelet is upgraded.
+/// once the kubelet is installed or upgraded.
 pub(super) const STAGE: &str = "/var/lib/muster-upgrade";
 /// The backup of the files that `kubeadm upgrade` overwrites. It exists only while that command
 /// runs.
@@ -205,7 +205,8 @@ impl Upgrade<'_> {
         let mut left = kubeadm_tmp_dirs(self.host);
         let before = self.read_checkpoint(DIRECTORIES).unwrap_or_else(|| left.clone());
         left.retain(|path| !before.contains(path) && (has_succeeded || !is_backup(path)));
-        let is_last = has_succeeded && self.is_upgrade() && self.job.kind == JobKind::UpdateKubelet;
+        let is_last =
+            has_succeeded && self.is_upgrade() && (self.is_install() || self.job.kind == JobKind::UpdateKubelet);
         left.push(if is_last { STAGE.to_owned() } else { format!("{STAGE}/{DIRECTORIES}.json") });
         let has_baseline = Baseline::load(self.host).is_current(self.host);
         for path in left {

@@ -13,7 +13,7 @@ use crate::host::Host;
 use crate::kubeadm::Cause;
 use crate::report::JobResult;
 
-pub(super) const MIB: u64 = 1024 * 1024;
+pub(crate) const MIB: u64 = 1024 * 1024;
 /// The maximum size of a binary. A kubelet is about 100 MiB.
 pub(super) const PROGRAM_BYTES_MAX: u64 = 512 * MIB;
 /// The maximum size of an image archive. All images of a release total less than 1 GiB.
@@ -40,7 +40,7 @@ pub(super) async fn limited<T>(
 }
 
 /// Returns the number of bytes that a download must leave free on a disk of `total` bytes.
-pub(super) fn reserved_bytes(total: u64) -> u64 {
+pub(crate) fn reserved_bytes(total: u64) -> u64 {
     (total / 10).min(KEEP_FREE_BYTES_MAX)
 }
 

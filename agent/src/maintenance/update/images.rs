@@ -1,14 +1,14 @@
 //! Fetches the container images of the target Kubernetes version. They are imported from
-//! user-provided archives or pulled by the container runtime.
+//! a bundle or user-provided archives, or pulled by the container runtime.
 
 use muster_cluster::drift::Addon;
 use serde_json::Value;
 use tokio::time::sleep;
 
+use super::archives::is_archive;
 use super::binaries::KUBEADM;
-use super::checkpoint::STAGE;
 use super::render::{self, CONFIG};
-use super::{MAX_ATTEMPTS, RETRY_DELAY, Upgrade, failed, map_failure_message, write_failure};
+use super::{MAX_ATTEMPTS, RETRY_DELAY, Upgrade, failed};
 use crate::api::Request;
 use crate::host::ImageState;
 use crate::kubeadm::Cause;
@@ -81,19 +81,13 @@ impl Upgrade<'_> {
     }
 
     async fn fetch_missing(&self, socket: &str, images: &[String]) -> Result<(), JobResult> {
+        self.remove_unflushed_images(socket).await?;
         let mut missing = self.missing(socket, images).await?;
-        for archive in self.files().filter(|file| file.name.ends_with(".tar")) {
-            if missing.is_empty() {
-                break;
+        for archive in self.files().filter(|file| is_archive(file)) {
+            if (self.uses_bundle() || !missing.is_empty()) && !self.is_imported(socket, archive).await {
+                Box::pin(self.import_archive(socket, archive)).await?;
+                missing = self.missing(socket, &missing).await?;
             }
-            let path = format!("{STAGE}/{}", archive.name);
-            self.download(archive, &path).await?;
-            let imported = self.import(socket, &path).await;
-            self.host.remove(&path).map_err(write_failure(&path))?;
-            imported.map_err(|outcome| {
-                map_failure_message(outcome, |why| format!("{} was not imported: {why}", archive.name))
-            })?;
-            missing = self.missing(socket, &missing).await?;
         }
         for image in missing {
             let pulled = self.pull(socket, &image).await;
@@ -118,12 +112,12 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    async fn image_state(&self, socket: &str, image: &str) -> Result<ImageState, JobResult> {
+    pub(super) async fn image_state(&self, socket: &str, image: &str) -> Result<ImageState, JobResult> {
         let silent = |error| failed(Cause::ContainerRuntime, format!("the container runtime is unreachable: {error}"));
         self.host.image_state(socket, image).await.map_err(silent)
     }
 
-    async fn missing(&self, socket: &str, images: &[String]) -> Result<Vec<String>, JobResult> {
+    pub(super) async fn missing(&self, socket: &str, images: &[String]) -> Result<Vec<String>, JobResult> {
         let mut missing = Vec::new();
         for image in images {
             if self.image_state(socket, image).await? != ImageState::Present {
@@ -133,16 +127,7 @@ impl Upgrade<'_> {
         Ok(missing)
     }
 
-    /// Imports an image archive with the runtime's own CLI, because the CRI has no import call.
-    async fn import(&self, socket: &str, path: &str) -> Result<Vec<String>, JobResult> {
-        match socket.rsplit('/').next() {
-            Some("crio.sock") => self.run("podman", &["load", "--input", path]).await,
-            Some("cri-dockerd.sock") => self.run("docker", &["load", "--input", path]).await,
-            _ => self.run("ctr", &["--address", socket, "--namespace=k8s.io", "images", "import", path]).await,
-        }
-    }
-
-    async fn pull(&self, socket: &str, image: &str) -> Result<(), JobResult> {
+    pub(super) async fn pull(&self, socket: &str, image: &str) -> Result<(), JobResult> {
         self.reporter.line(format!("[fetch] {image}"));
         let pull = async {
             for _ in 1..MAX_ATTEMPTS {

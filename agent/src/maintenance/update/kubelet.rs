@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 use super::binaries::{KUBEADM, KUBECTL, KUBELET};
 use super::checkpoint::{self, KUBELET_FLAGS};
 use super::health::CRASH_LOOP_CRASHES;
+use super::installed::Installed;
 use super::restart::Restarted;
 use super::{OUTAGE_TIMEOUT, READY_TIMEOUT, Upgrade, done, failed, map_failure_message, write_failure};
 use crate::api::{self, Request};
@@ -102,6 +103,8 @@ impl Upgrade<'_> {
         self.check_kubelet().await?;
         let maps = self.config_maps().await?;
         Box::pin(self.plan_upgrade(Scope::Kubelet, &maps)).await?;
+        let runtime = Box::pin(self.stage_runtime(&api::text(&maps.cluster["imageRepository"]))).await?;
+        Box::pin(self.install_runtime(&runtime)).await?;
         self.install(&staged).await?;
         let mut leases = Vec::new();
         if !is_installed || self.await_node(false, REPORT_LIMIT).await.is_err() {
@@ -129,6 +132,11 @@ impl Upgrade<'_> {
             Ok(node) => node,
             Err(ended) => return Err(self.with_log_excerpts(ended).await),
         };
+        if !Installed::load(self.host).pinned.is_empty()
+            && let Ok(needed) = self.target_images(&maps.cluster, &[]).await
+        {
+            Box::pin(self.unpin_unused_images(needed)).await;
+        }
         Ok(Observations { node: Some(Box::new(node)), ..done(format!("the kubelet runs {}", self.target.version)) })
     }
 

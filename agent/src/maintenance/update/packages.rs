@@ -1,13 +1,16 @@
 //! Installs exact package versions with the machine's package manager, which verifies their
 //! signatures. The agent never changes a machine's own repositories.
 
+mod distribution;
 mod repository;
 
+use muster_cluster::enums::SoftwareSource;
 use muster_cluster::release::minor;
 use tokio::time::Instant;
 
 use super::binaries::{KUBEADM, Program};
 use super::checkpoint::STAGE;
+use super::runtime::CHANGING;
 use super::{OUTAGE_TIMEOUT, Upgrade, failed, map_failure_message, write_failure};
 use crate::host::EntryKind;
 use crate::kubeadm::Cause;
@@ -18,6 +21,8 @@ use crate::report::JobResult;
 const CACHE: &str = "/var/lib/muster-upgrade/packages";
 /// The name of the checkpoint that lists the packages on hold in apt.
 const HELD: &str = "held";
+/// A file that Debian and its derivatives have. Other distributions may have apt without using it.
+const DEBIAN_VERSION: &str = "/etc/debian_version";
 
 /// Environment variables that disable prompts and automatic service restarts.
 const NONINTERACTIVE_ENV: [&str; 3] = ["DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "LC_ALL=C"];
@@ -35,14 +40,9 @@ const APT: [&str; 8] = [
 ];
 /// The dnf and yum arguments. The Kubernetes documentation recommends excluding its packages from
 /// updates; these arguments override that exclusion for one command.
-const DNF: [&str; 6] = [
-    "--setopt=exclude=",
-    "--setopt=*.exclude=",
-    "--setopt=keepcache=1",
-    "--setopt=cachedir=/var/lib/muster-upgrade/packages",
-    "install",
-    "-y",
-];
+const DNF: [&str; 4] = ["--setopt=exclude=", "--setopt=*.exclude=", "install", "-y"];
+/// The dnf and yum arguments that keep downloads in [`CACHE`].
+const DNF_CACHE: [&str; 2] = ["--setopt=keepcache=1", "--setopt=cachedir=/var/lib/muster-upgrade/packages"];
 const ZYPPER: [&str; 5] = ["zypper", "--non-interactive", "--pkg-cache-dir", CACHE, "install"];
 /// The dnf and yum arguments that list packages from fresh metadata.
 const DNF_LIST: [&str; 7] = [
@@ -68,22 +68,36 @@ pub(super) enum Manager {
 }
 
 impl Upgrade<'_> {
-    /// Detects the package manager that installed `program`.
-    pub(super) async fn manager(&self, program: Program) -> Result<Manager, JobResult> {
+    /// Returns the package manager that installed `program`, if one did.
+    pub(super) async fn installer_of(&self, program: Program) -> Option<Manager> {
         let name = program.name;
         if !output(self.host, "dpkg-query", &["--show", "--showformat=${Version}", name]).await.concat().is_empty() {
-            return Ok(Manager::Apt);
+            return Some(Manager::Apt);
         }
         let is_rpm = !output(self.host, "rpm", &["--query", name]).await.is_empty();
-        match ["dnf", "yum", "zypper"].into_iter().find(|manager| is_rpm && self.host.has_program(manager)) {
-            Some("zypper") => Ok(Manager::Zypper),
-            Some(manager) => Ok(Manager::Dnf(manager)),
-            None => {
-                let message =
-                    format!("{name} was not installed from a package called {name}: provide its binary with --files");
-                Err(failed(Cause::PreflightFailed, message))
-            }
-        }
+        self.rpm_manager().filter(|_| is_rpm)
+    }
+
+    fn rpm_manager(&self) -> Option<Manager> {
+        let found = ["dnf", "yum", "zypper"].into_iter().find(|manager| self.host.has_program(manager))?;
+        Some(if found == "zypper" { Manager::Zypper } else { Manager::Dnf(found) })
+    }
+
+    /// Detects the package manager for `program`: the one that installed it, or the machine's own if
+    /// the pool has the agent install packages.
+    pub(super) async fn manager(&self, program: Program) -> Result<Manager, JobResult> {
+        let (name, installer) = (program.name, self.installer_of(program).await);
+        let (found, message) = if self.target.software == Some(SoftwareSource::Packages) {
+            let apt = self.host.exists(DEBIAN_VERSION).then_some(Manager::Apt);
+            let message = "this machine has none of apt, dnf, yum and zypper: use `software: bundle`".to_owned();
+            (installer.or(apt).or_else(|| self.rpm_manager()), message)
+        } else {
+            (
+                installer,
+                format!("{name} was not installed from a package called {name}: provide its binary with --files"),
+            )
+        };
+        found.ok_or_else(|| failed(Cause::PreflightFailed, message))
     }
 
     /// Runs the package manager command line `command` non-interactively. Uses the package
@@ -135,8 +149,11 @@ impl Upgrade<'_> {
             packages.push(self.package_spec(manager, *program).await?);
         }
         let command = match manager {
+            // A new machine may have a newer version, or one whose unpacking was interrupted.
+            Manager::Apt if self.is_install() => [&APT[..], &["--allow-downgrades", "--reinstall"]].concat(),
             Manager::Apt => APT.to_vec(),
-            Manager::Dnf(program) => [&[program], &DNF[..]].concat(),
+            Manager::Dnf(program) => [&[program], &DNF_CACHE[..], &DNF].concat(),
+            Manager::Zypper if self.is_install() => [&ZYPPER[..], &["--oldpackage"]].concat(),
             Manager::Zypper => ZYPPER.to_vec(),
         };
         self.reporter.line(format!(
@@ -220,7 +237,10 @@ impl Upgrade<'_> {
     pub(super) async fn download_packages(&self, programs: &[Program]) -> Result<(), JobResult> {
         let Some(first) = programs.first() else { return Ok(()) };
         let manager = self.manager(*first).await?;
-        self.host.write_atomic(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(write_failure(CACHE))?;
+        self.make_cache()?;
+        if manager == Manager::Apt && self.is_install() && self.target.package_repository.is_some() {
+            Box::pin(self.install_dependencies(programs)).await?;
+        }
         // The package lists may predate the version. apt's are refreshed only if they lack it.
         if manager == Manager::Zypper {
             self.refresh_zypper().await;
@@ -232,7 +252,7 @@ impl Upgrade<'_> {
         self.run_package_manager(manager, flags, programs)
             .await
             .map_err(|outcome| self.with_repository_advice(manager, outcome))?;
-        if manager == Manager::Apt && programs.contains(&KUBEADM) {
+        if manager == Manager::Apt && !self.is_install() && programs.contains(&KUBEADM) {
             let steps = self.run_package_manager(manager, &["--simulate"], &[KUBEADM]).await?;
             if steps.iter().any(|step| step.starts_with("Inst kubelet ")) {
                 let message =
@@ -250,6 +270,27 @@ impl Upgrade<'_> {
                 Manager::Apt => self.run("dpkg-deb", &["--extract", &file, STAGE]).await?,
                 _ => self.run("sh", &["-c", UNPACK_RPM, "sh", &file, STAGE]).await?,
             };
+        }
+        Ok(())
+    }
+
+    fn make_cache(&self) -> Result<(), JobResult> {
+        self.host.write_atomic(&format!("{CACHE}/partial/.made"), 0o600, b"").map_err(write_failure(CACHE))
+    }
+
+    /// Configures the packages of a dpkg run that a job may have left interrupted. apt refuses to work
+    /// until then.
+    pub(super) async fn finish_interrupted_dpkg(&self) -> Result<(), JobResult> {
+        let uses_apt = self.target.software == Some(SoftwareSource::Packages) && self.host.exists(DEBIAN_VERSION);
+        let has_begun = self.is_install() || self.read_checkpoint(CHANGING).is_some();
+        if !(uses_apt && has_begun) && self.read_checkpoint(HELD).is_none() {
+            return Ok(());
+        }
+        let configure = [&NONINTERACTIVE_ENV[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
+        let started_at = Instant::now();
+        // dpkg may also still be running.
+        while let Err(JobResult::Failed(failure)) = self.run("env", &configure).await {
+            self.pause(started_at, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?;
         }
         Ok(())
     }
@@ -278,15 +319,7 @@ impl Upgrade<'_> {
         if self.uses_files() {
             return Ok(());
         }
-        // After an interrupted dpkg, apt refuses to work until this has run. dpkg may also still be
-        // running.
-        let configure = [&NONINTERACTIVE_ENV[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
-        let started_at = Instant::now();
-        while self.read_checkpoint(HELD).is_some()
-            && let Err(JobResult::Failed(failure)) = self.run("env", &configure).await
-        {
-            self.pause(started_at, OUTAGE_TIMEOUT, failure.cause, &failure.message).await?;
-        }
+        self.finish_interrupted_dpkg().await?;
         let mut installed = Ok(());
         if let Some(first) = programs.first() {
             let manager = self.manager(*first).await?;

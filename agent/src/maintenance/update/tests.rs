@@ -4,8 +4,10 @@
 mod configuration_changes;
 mod downloads;
 mod kubeconfigs;
+mod node_software;
 mod rollbacks;
 mod scripted;
+mod stock_machine;
 
 use std::sync::{Arc, Mutex};
 
@@ -65,6 +67,10 @@ async fn execute(host: &Arc<Scripted>, kind: JobKind, target: &Target) -> Result
 
 async fn execute_with(host: &Arc<Scripted>, kind: JobKind, target: &Target, payload: Payload) -> Result<(), Failure> {
     host.world().jobs += 1;
+    execute_on(&Kubeadm::new(host.clone()), kind, target, payload).await
+}
+
+async fn execute_on(kubeadm: &Kubeadm, kind: JobKind, target: &Target, payload: Payload) -> Result<(), Failure> {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
@@ -79,7 +85,7 @@ async fn execute_with(host: &Arc<Scripted>, kind: JobKind, target: &Target, payl
         stop: CancellationToken::new(),
     };
     let reporter = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
-    match Box::pin(Kubeadm::new(host.clone()).execute(job, &reporter)).await {
+    match Box::pin(kubeadm.execute(job, &reporter)).await {
         JobResult::Succeeded(_) => Ok(()),
         JobResult::Failed(failure) => Err(failure),
         JobResult::Stopped => panic!("the job stopped without being cancelled"),

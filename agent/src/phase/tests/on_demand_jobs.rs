@@ -51,3 +51,14 @@ fn etcd_snapshot_runs_alongside_other_jobs_and_is_cancelled_when_no_longer_reque
     driver.succeed(&key(1, "job-3"));
     assert!(matches!(driver.outcomes()[..], [Outcome::Succeeded(_)]) && driver.ran().is_empty());
 }
+
+#[test]
+fn install_runs_on_a_machine_that_has_not_joined_and_is_cancelled_when_it_is_withdrawn() {
+    for kind in [JobKind::InstallOs, JobKind::InstallSoftware] {
+        let mut driver = Driver::instructed(Journal::default(), mk_instruction(0, vec![mk_step("job-1", kind)]));
+        driver.opened();
+        assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);
+        let actions = driver.on(Input::Instruction(mk_instruction(0, Vec::new())));
+        assert!(actions.contains(&Action::Cancel(key(0, "job-1"))));
+    }
+}

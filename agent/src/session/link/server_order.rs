@@ -10,7 +10,7 @@ const NODE_PORT: u16 = 9444;
 /// Returns the server addresses that an enrolled agent connects to. Addresses received from servers
 /// come first. The configured servers follow, at [`NODE_PORT`], in case the received addresses are
 /// out of date.
-pub(super) fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
+pub(in crate::session) fn node_urls(identity: &Identity, settings: &Settings) -> Vec<ServerUrl> {
     let mut urls: Vec<ServerUrl> = identity.node_urls.iter().filter_map(|url| url.parse().ok()).collect();
     for guess in settings.servers.iter().map(|server| server.with_port(NODE_PORT)) {
         if !urls.contains(&guess) {

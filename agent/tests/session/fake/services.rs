@@ -178,6 +178,15 @@ impl JoinService for Service {
 
     type GetSnapshotStream = Replies<join::SnapshotPart>;
 
+    type GetArtifactFileStream = Replies<join::ArtifactChunk>;
+
+    async fn get_artifact_file(
+        &self,
+        _: Request<join::GetArtifactFileRequest>,
+    ) -> Result<Response<Self::GetArtifactFileStream>, Status> {
+        Err(Status::unimplemented("this server stores no artifact"))
+    }
+
     async fn get_snapshot(
         &self,
         _: Request<join::GetSnapshotRequest>,

@@ -6,6 +6,7 @@ use super::{Dropped, Finding};
 use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 use crate::configuration::difference::Difference;
+use crate::install::disk::Disk;
 
 /// A label and a value for display. The value is untrusted, so callers must escape control and
 /// invisible characters before printing it.
@@ -250,6 +251,32 @@ impl Value for CertificateValidity {
 
     fn cut(&mut self, list_max: usize) {
         self.name.cut(list_max);
+    }
+}
+
+/// Displays each disk on its own row.
+impl Value for Vec<Disk> {
+    fn display_rows(&self) -> Vec<String> {
+        self.iter().map(ToString::to_string).collect()
+    }
+
+    fn texts(&self) -> Vec<&str> {
+        self.iter().flat_map(|it| [it.id.as_str(), &it.name, &it.model, &it.serial, &it.signature]).collect()
+    }
+
+    fn identifying_texts(&self) -> Vec<&str> {
+        self.iter().flat_map(|disk| [disk.id.as_str(), &disk.serial]).collect()
+    }
+
+    fn entries(&self) -> usize {
+        self.len()
+    }
+
+    fn cut(&mut self, list_max: usize) {
+        self.truncate(list_max);
+        for Disk { id, name, model, serial, signature, .. } in self {
+            [id, name, model, serial, signature].into_iter().for_each(|text| text.cut(list_max));
+        }
     }
 }
 

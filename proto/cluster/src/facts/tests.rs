@@ -112,3 +112,17 @@ fn every_machine_fact_is_classified_as_identifying_or_non_identifying() {
     let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
     assert_eq!(reported, [(Host, "n1"), (No, "box"), (As("mac"), "a"), (As("mac"), "b"), (As("label"), "rome")]);
 }
+
+#[test]
+fn each_disk_has_a_row_and_only_its_id_and_serial_number_are_identifying() {
+    let disks = json!([
+        { "id": "naa.5", "name": "sda", "size": 2_000_000_000, "model": "M", "serial": "S", "signature": "gpt" },
+        { "name": "sr0", "size": 1000, "removable": true },
+    ]);
+    let facts: Facts = serde_json::from_value(json!({ "disks": disks })).unwrap();
+    let rows = [["Disk", "sda (2.0 GB, ID naa.5, model M, serial S, holds gpt)"], ["Disk", "sr0 (1.0 KB, removable)"]];
+    assert_eq!(json!(facts.rows()), json!(rows));
+    let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
+    assert_eq!(reported, [(As("serial"), "naa.5"), (As("serial"), "S")]);
+    assert!(Facts { disks: vec![Disk::default(); LIST_MAX + 1], ..facts }.accepted().is_err());
+}

@@ -5,10 +5,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::drift::Addon;
+use crate::enums::SoftwareSource;
 use crate::release::repository::PackageRepository;
 
 /// The upgrade target for one machine. It is the argument of `prepare-update`, `upgrade-etcd`,
-/// `update-control-plane` and `update-kubelet`.
+/// `update-control-plane`, `update-kubelet` and `install-software`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 #[schemars(rename = "UpdateTarget")]
@@ -42,6 +43,13 @@ pub struct Target {
     pub imported: bool,
     /// The preflight checks that kubeadm ignores, from the cluster file.
     pub ignored_checks: Vec<String>,
+    /// The source of the node software, if the node's pool has the agent install it.
+    pub software: Option<SoftwareSource>,
+    /// Whether the job may replace a containerd configuration that the agent did not write.
+    pub replace_runtime_config: bool,
+    /// The repository of the Kubernetes images, for the runtime's sandbox image. Empty selects
+    /// kubeadm's default.
+    pub image_repository: String,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not
@@ -55,6 +63,9 @@ pub struct NamedFile {
     pub url: String,
     /// The SHA-256 of the content, as 64 hexadecimal digits.
     pub sha256: String,
+    /// The size in bytes, or 0 if it is unknown.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub size: u64,
     /// The architecture that the file applies to, such as `x86_64`. Empty means all.
     pub architecture: String,
     /// Whether only control plane nodes need the file.

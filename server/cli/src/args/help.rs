@@ -11,7 +11,7 @@ use super::Cli;
 const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["demo", "serve"]),
     ("Clusters", &["cluster", "kubeconfig", "etcd", "lock"]),
-    ("Machines", &["node", "token", "snippet", "join-command", "job"]),
+    ("Machines", &["node", "token", "snippet", "join-command", "job", "bundle", "os-image"]),
     ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
     ("Troubleshoot", &["doctor", "support"]),
     ("Servers", &["server", "backup", "restore", "storage"]),

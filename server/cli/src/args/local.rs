@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
-use super::BackupKeyArgs;
+use super::{BackupKeyArgs, DnsmasqArgs};
 
 /// Arguments of `muster serve`.
 #[derive(Debug, Clone, Args)]
@@ -132,6 +132,8 @@ pub enum SnippetKind {
     Shell,
     /// Kernel parameters for an image that includes the agent
     KernelArgs,
+    /// Complete dnsmasq configuration for network boot, as DHCP or proxyDHCP server
+    Dnsmasq,
     /// Lines for an iPXE script
     Ipxe,
     /// Lines for a GRUB network boot menu entry
@@ -173,6 +175,9 @@ pub struct SnippetArgs {
     /// Role that the machine requests; requesting a role does not grant it
     #[arg(long, value_parser = ["worker", "control-plane"])]
     pub role: Option<String>,
+    /// The options of the `dnsmasq` snippet.
+    #[command(flatten)]
+    pub dnsmasq: DnsmasqArgs,
 }
 
 /// Arguments of `muster dashboard`.

@@ -7,9 +7,9 @@ use std::ffi::OsString;
 use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, parser::ValueSource};
 
 use super::{
-    AuditCommand, BackupCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format, GetArgs, JobCommand,
-    Kind, LockCommand, NodeCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject, TokenCommand, UserCommand,
-    definition,
+    AuditCommand, BackupCommand, BundleCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format,
+    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject,
+    TokenCommand, UserCommand, definition,
 };
 
 #[cfg(test)]
@@ -135,6 +135,8 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Audit(AuditCommand::List(_)) | Command::Seal(_) | Command::Ca(_) | Command::Snippet(_) => {
             client(DOCUMENT)
         }
+        Command::Bundle(BundleCommand::Create(_)) => accepts(LOCAL, DOCUMENT),
+        Command::Bundle(_) | Command::OsImage(_) => client(NAMED),
         Command::Cluster(command) => for_cluster(command, chosen),
         Command::Kubeconfig(args) => {
             let formats = match (args.credential, args.print) {
@@ -262,6 +264,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         | NodeCommand::Remove(_)
         | NodeCommand::Replace(_)
         | NodeCommand::Lock(_)
+        | NodeCommand::WipeDisk(_)
         | NodeCommand::Adopt(_) => in_cluster,
     }
 }

@@ -230,6 +230,10 @@ impl NodeService for Fake {
     async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {
         self.node("adopt", request.into_inner())
     }
+
+    async fn wipe_disk(&self, _: Request<WipeDiskRequest>) -> RpcResult<Node> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
 }
 
 #[tonic::async_trait]
@@ -294,6 +298,28 @@ impl TokenService for Fake {
         let token = Token { id: request.id.clone(), kind: "server".into(), ..Token::default() };
         world.new_server_tokens.push(request);
         Ok(Response::new(token))
+    }
+}
+
+#[tonic::async_trait]
+impl ArtifactService for Fake {
+    async fn upload_artifact_file(
+        &self,
+        _: Request<UploadArtifactFileRequest>,
+    ) -> RpcResult<UploadArtifactFileResponse> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn add_artifact(&self, _: Request<AddArtifactRequest>) -> RpcResult<Artifact> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn list_artifacts(&self, _: Request<ListArtifactsRequest>) -> RpcResult<ArtifactList> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn delete_artifact(&self, _: Request<DeleteArtifactRequest>) -> RpcResult<ArtifactList> {
+        Err(Refusal::unimplemented("tested against a real server"))
     }
 }
 

@@ -16,19 +16,19 @@ use crate::exit::{Exit, Failure};
 use crate::show;
 
 /// A cluster file, and the content of the files that it names.
-pub(super) struct Input {
+pub(crate) struct Input {
     text: String,
     /// The file's name in messages.
     name: String,
-    pub(super) spec: ClusterSpec,
-    pub(super) manifests: Option<ManifestFiles>,
+    pub(crate) spec: ClusterSpec,
+    pub(crate) manifests: Option<ManifestFiles>,
     pub(super) files: Vec<ManifestFile>,
 }
 
 impl Input {
     /// Reads and validates the cluster file at `path`. With `skips_missing`, an entry of `files` whose
     /// source does not exist is only a warning, because a pull request is checked without secrets.
-    pub(super) fn read(path: &Path, skips_missing: bool, console: &mut Console) -> Result<Self, Failure> {
+    pub(crate) fn read(path: &Path, skips_missing: bool, console: &mut Console) -> Result<Self, Failure> {
         let text = muster_common::text::read(&read_file(path, file::BYTES_MAX, console)?).to_string();
         let name = if path.as_os_str() == "-" { "standard input".to_owned() } else { path.display().to_string() };
         let (spec, directory) = (file::read(&text, &name)?, parent_dir(path));

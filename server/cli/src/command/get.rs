@@ -9,7 +9,7 @@ use muster_proto::admin::v1::{
     WatchRequest,
 };
 
-pub(crate) use listing::{WatchPrinter, show};
+pub(crate) use listing::{Item, WatchPrinter, show};
 
 use super::{events, phase};
 use crate::args::{GetArgs, Kind, ListServersArgs};

@@ -29,7 +29,7 @@ pub enum NodeCommand {
     Import(ImportNodesArgs),
     /// Deny a machine that is pending approval
     Deny(NodeArgs),
-    /// Retry failed joins, updates, drains or reboots; a joined node is never reset
+    /// Retry failed installs, joins, updates, drains or reboots; a joined node is never reset
     Retry(RetryArgs),
     /// Cordon nodes and evict their Pods, respecting PodDisruptionBudgets
     ///
@@ -58,6 +58,27 @@ pub enum NodeCommand {
     /// Use this after importing a cluster, or after restoring a control plane by hand. Each machine
     /// must be approved under the name of its Node.
     Adopt(AdoptArgs),
+    /// Allow the installation of the pool's OS image to destroy the data on a disk
+    ///
+    /// The consent applies to one disk of one machine, which the pool's disk selector must match. It
+    /// ends when the installation succeeds. It is refused for a machine that may be an etcd member.
+    WipeDisk(WipeDiskArgs),
+}
+
+/// Arguments of `muster node wipe-disk`.
+#[derive(Debug, Args)]
+pub struct WipeDiskArgs {
+    /// Node name, ID, or ID prefix of at least 8 characters
+    pub node: String,
+    /// ID of the disk, as shown by `muster describe node`
+    #[arg(required_unless_present = "cancel")]
+    pub disk: Option<String>,
+    /// Cancel the consent, and stop an installation that uses it
+    #[arg(long, conflicts_with = "disk")]
+    pub cancel: bool,
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    pub yes: bool,
 }
 
 /// Arguments of `muster node adopt`.

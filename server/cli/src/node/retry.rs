@@ -29,8 +29,9 @@ pub(super) async fn run(
     }
     // A single node uses RetryNode, which approvers may call too.
     let is_batch = nodes.len() > 1;
-    let (maintained, others): (Vec<Node>, Vec<Node>) =
-        nodes.into_iter().partition(|node| is_batch && RETRY.applies_to(node) && node.phase() != Phase::Failed);
+    let (maintained, others): (Vec<Node>, Vec<Node>) = nodes.into_iter().partition(|node| {
+        is_batch && RETRY.applies_to(node) && !matches!(node.phase(), Phase::Failed | Phase::Installing)
+    });
     if let Some(first) = maintained.first() {
         let request = MaintainNodesRequest {
             request_id: request_id(),

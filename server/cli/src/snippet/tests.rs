@@ -13,7 +13,9 @@ fn mk_token() -> MusterToken {
 
 fn text(kind: SnippetKind, token: Option<&MusterToken>) -> String {
     let endpoint = mk_endpoint_with_agents();
-    SnippetInputs { endpoint: &endpoint, token, role: Some("worker") }.text(kind).unwrap()
+    SnippetInputs { endpoint: &endpoint, token, role: Some("worker"), dnsmasq: &DnsmasqArgs::default() }
+        .text(kind)
+        .unwrap()
 }
 
 fn json(text: &str) -> Value {
@@ -175,7 +177,7 @@ fn dracut_snippet_verifies_download() {
 #[test]
 fn ipxe_snippet_cannot_be_generated_unless_the_server_serves_boot_files() {
     let endpoint = mk_endpoint(&["https://192.0.2.1:9443"]);
-    let inputs = SnippetInputs { endpoint: &endpoint, token: None, role: None };
+    let inputs = SnippetInputs { endpoint: &endpoint, token: None, role: None, dnsmasq: &DnsmasqArgs::default() };
     assert!(inputs.text(SnippetKind::KernelArgs).is_ok() && inputs.text(SnippetKind::Credentials).is_ok());
     let failure = inputs.text(SnippetKind::Ipxe).unwrap_err();
     assert!(failure.next.unwrap().contains("[boot]"));
@@ -183,7 +185,13 @@ fn ipxe_snippet_cannot_be_generated_unless_the_server_serves_boot_files() {
 
 #[test]
 fn token_passed_as_a_command_line_argument_is_rejected() {
-    let args = SnippetArgs { kind: SnippetKind::CloudInit, token_file: None, token: Some("mst-x".into()), role: None };
+    let args = SnippetArgs {
+        kind: SnippetKind::CloudInit,
+        token_file: None,
+        token: Some("mst-x".into()),
+        role: None,
+        dnsmasq: DnsmasqArgs::default(),
+    };
     let failure = validate_args(&args).unwrap_err();
     assert_eq!(failure.exit, Exit::Usage);
     assert!(failure.next.unwrap().contains("--token-file"));

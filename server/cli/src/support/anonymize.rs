@@ -51,6 +51,7 @@ impl Anonymizer {
                     self.add_selector(&node.selector);
                 }
                 self.add_selector(&pool.selector);
+                self.add("serial", &pool.install.disk.serial);
                 pool.labels.values().for_each(|value| self.add("label", value));
             }
         }

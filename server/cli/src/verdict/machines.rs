@@ -117,6 +117,7 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
             Some(Kind::NodeMissing)
         }
         (Phase::Preflight, _) if crate::node::is_adoptable(node) => Some(Kind::Adoption),
+        (_, HealthProblem::InstallFailing) => Some(Kind::InstallFailing),
         (_, HealthProblem::PreflightFailing) => Some(Kind::PreflightFailing),
         (_, HealthProblem::KubeletDown) => Some(Kind::KubeletDown),
         (_, HealthProblem::NotReady) => (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::NotReady),
@@ -168,6 +169,7 @@ fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
         Kind::Adoption => ("waits for adoption", "wait for adoption"),
         Kind::Locked => ("is locked", "are locked"),
         Kind::Failed => ("has failed to join", "have failed to join"),
+        Kind::InstallFailing => ("has a blocked installation", "have blocked installations"),
         Kind::PreflightFailing => ("fails preflight checks", "fail preflight checks"),
         Kind::NodeMissing => ("has no Node: it was deleted", "have no Node: they were deleted"),
         Kind::KubeletDown => ("has no running kubelet", "have no running kubelet"),

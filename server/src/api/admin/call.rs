@@ -55,6 +55,7 @@ impl_mutating_request!(
     MaintainNodesRequest,
     ApproveNodeRequest,
     NodeRequest,
+    WipeDiskRequest,
     RemoveNodesRequest,
     RemovePendingNodesRequest,
     CreateTokenRequest,
@@ -73,6 +74,8 @@ impl_mutating_request!(
     RenewUserRequest,
     AddUserRequest,
     RevokeUserRequest,
+    AddArtifactRequest,
+    DeleteArtifactRequest,
 );
 
 /// Returns the caller's role, or the least privileged role if the caller is unknown.

@@ -148,6 +148,7 @@ names! {
     UpgradeClusterRequest { cluster: cluster }
     MaintenanceRequest { cluster: cluster }
     NodeRequest { node: node }
+    WipeDiskRequest { node: node }
     MaintainNodesRequest { nodes: nodes }
     FollowLogsRequest { node: node }
     CreateTokenRequest { cluster: cluster }

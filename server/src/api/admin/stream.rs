@@ -65,7 +65,20 @@ where
     T: Send + 'static,
     F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
 {
-    let (out, stream) = mpsc::channel(QUEUE_CAPACITY);
+    start_with_capacity(QUEUE_CAPACITY, stopping, feed)
+}
+
+/// Starts a response stream like [`start`], but queues at most `capacity` items.
+pub(crate) fn start_with_capacity<T, F>(
+    capacity: usize,
+    stopping: &CancellationToken,
+    feed: impl FnOnce(StreamSender<T>) -> F,
+) -> Response<ResponseStream<T>>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
+{
+    let (out, stream) = mpsc::channel(capacity);
     let (reader, stopping) = (out.clone(), stopping.clone());
     let feed = feed(StreamSender { out });
     tokio::spawn(async move {

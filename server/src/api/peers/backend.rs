@@ -4,11 +4,11 @@ use std::io;
 
 use muster_state::{Bytes, record::AuditRecord};
 
-use crate::{audit::log, etcd_backup};
+use crate::{artifacts, audit::log, etcd_backup};
 use crate::{
     context::Server,
     peers::{
-        backend::{Backend, ServerInfo, SignError, SnapshotRequest},
+        backend::{Backend, FileRequest, ServerInfo, SignError},
         leader::{Progress, has_known_leader},
     },
     store::MembershipError,
@@ -47,8 +47,10 @@ impl Backend for Server {
         log::after(self, after).await
     }
 
-    async fn snapshot(&self, from: u64, request: SnapshotRequest) -> Result<Bytes, SignError> {
-        let SnapshotRequest::Read { id, offset } = request;
-        etcd_backup::read_for(self, from, id, offset).await
+    async fn read_file(&self, from: u64, request: FileRequest) -> Result<Bytes, SignError> {
+        match request {
+            FileRequest::EtcdSnapshot { id, offset } => etcd_backup::read_for(self, from, id, offset).await,
+            FileRequest::Artifact { sha256, offset } => artifacts::read_for_peer(self, &sha256, offset).await,
+        }
     }
 }

@@ -385,3 +385,24 @@ fn no_work_is_planned_for_nodes_whose_identity_is_unverified_after_a_restore() {
         assert!(planned.iter().all(idle), "after {rounds} rounds: {planned:?}");
     }
 }
+
+#[test]
+fn node_gets_no_lock_token_or_step_until_its_software_is_installed() {
+    let mut world = World::new("v1.36.2", 1, 1);
+    let pools = &mut world.state.clusters.get_mut(&world.cluster).expect("a cluster").spec.pools;
+    pools.iter_mut().for_each(|pool| pool.install.software = Some(muster_cluster::enums::SoftwareSource::Packages));
+    world.run(5);
+    let install = |world: &mut World, name: &str| {
+        let node = world.node(name);
+        assert_eq!((node.phase, node.preflight_passed, &node.bootstrap_token), (Phase::Installing, false, &None));
+        let job = node.open_jobs().find(|job| job.kind == JobKind::InstallSoftware).expect("a job");
+        let report = Report::new(node.id.clone(), job.id.clone(), done(None));
+        world.state.apply_command(world.now_ms, report).expect("a report");
+        world.run(20);
+    };
+    assert_eq!(world.state.clusters[&world.cluster].lock(LockKind::Init).grants, 0);
+    install(&mut world, "cp0");
+    assert_eq!((world.node("cp0").phase, world.minted), (Phase::Ready, 0));
+    install(&mut world, "w0");
+    assert!(world.all_ready());
+}

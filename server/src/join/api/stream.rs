@@ -17,7 +17,7 @@ use muster_state::{
     command::{JobOutcome, RecordDisconnection, RecordHello},
     facts::Preflight,
     limits::{CLAIM_MAX, PROBE_MS, clip_to},
-    record::{Attachment, JobKind, StreamEnd},
+    record::{Attachment, Job, JobKind, StreamEnd},
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -338,8 +338,9 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
 async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Result<(), Status> {
     let report = report::parse(node.id.clone(), report).map_err(Status::invalid_argument)?;
     let job = report.job.clone();
-    // Only a task's final report is written to the Raft log.
-    let is_task = || server.store.read(|state| state.nodes.get(&node.id)?.job(&job)?.task().map(drop)).is_some();
+    // Only a task's final report is written to the Raft log, except that users wait for an install.
+    let is_background = |job: &Job| job.task().is_some() && !job.kind.is_install();
+    let is_task = || server.store.read(|state| state.nodes.get(&node.id)?.job(&job).map(is_background)) == Some(true);
     if matches!(report.outcome, JobOutcome::Running { .. }) && is_task() {
         return Ok(());
     }

@@ -17,6 +17,7 @@ pub(crate) fn plan(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
         let report = node.preflight.as_ref().filter(|_| node.preflight_judged != node.preflight_revision)?;
         let cluster = view.state.clusters.get(&node.placement()?.cluster)?;
         let waits = node.locked.is_none() && node.steps.is_empty() && node.failure.is_none();
+        let waits = waits && !view.state.is_installing(node);
         // The agent sends another report as soon as it has the requirements.
         (waits && report.finding(NOT_CHECKED).is_none()).then(|| {
             let problem = join_problem(view, cluster, node, report);

@@ -1,5 +1,7 @@
 //! Finds the blockers that prevent a rollout from starting. Each message includes the fix.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::{
     claim,
     condition::{ClusterCondition, ConditionStatus},
@@ -28,6 +30,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     all.extend(versions(inputs, from));
     all.extend(releases.iter().take(limits::RELEASES_MAX).flat_map(|it| settings(inputs, &it.version)));
     all.extend(machines(inputs));
+    all.extend(missing_bundles(inputs));
     // A configuration change may be the fix for an alarm, but an upgrade cannot be.
     let writable = inputs.cluster.condition(ClusterCondition::EtcdWritable);
     if writable.status == ConditionStatus::False && !releases.is_empty() {
@@ -62,6 +65,16 @@ fn settings(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
         ));
     }
     all
+}
+
+/// Returns one blocker for each version and architecture whose bundle is needed but not uploaded.
+fn missing_bundles(inputs: &Inputs<'_>) -> BTreeSet<String> {
+    let of_release = |release: &'_ Release| -> Vec<String> {
+        let nodes = inputs.nodes.iter().filter(|node| inputs.lacks(node, release));
+        let missing = nodes.filter_map(|node| inputs.state.missing_bundle(inputs.cluster, node, release));
+        missing.map(|why| why.to_string()).collect()
+    };
+    inputs.request.releases.iter().take(limits::RELEASES_MAX).flat_map(of_release).collect()
 }
 
 fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {

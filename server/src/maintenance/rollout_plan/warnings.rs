@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use muster_cluster::{
     claim,
+    enums::SoftwareSource,
     maintenance::{
         drain::{BLOCKING_PODS_MAX, DrainOptions, Obstacle},
         upgrade::Survey,
@@ -201,11 +202,16 @@ fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
     all.extend(disconnected.map(|names| {
         format!("the rollout will wait for {names}, currently disconnected or locked; `muster node skip` skips a node")
     }));
-    let diskless =
-        format_names(workers().filter(|node| node.facts.ephemeral_state && inputs.last().is_some()).map(Node::label));
-    all.extend(diskless.map(|names| {
-        format!("machines without a disk are rebooted, and must then boot an image with the target version: {names}")
-    }));
+    // A missing bundle is a blocker.
+    for (source, need) in [
+        (None, "boot an image with the target version"),
+        (Some(SoftwareSource::Packages), "find the target version in their package repository"),
+    ] {
+        let has_source = |node: &&Node| inputs.cluster.pool_of(node).and_then(|pool| pool.install.software) == source;
+        let diskless = workers().filter(|node| node.facts.ephemeral_state && inputs.last().is_some());
+        let names = format_names(diskless.filter(has_source).map(Node::label));
+        all.extend(names.map(|names| format!("machines without a disk are rebooted, and must then {need}: {names}")));
+    }
     let is_not_ready = |node: &Node| inputs.survey.as_ref().is_some_and(|it| it.not_ready.contains(&node.label()));
     for pool in inputs.worker_pools().filter(|pool| inputs.of_pool(pool).any(|node| inputs.drains(node))) {
         let is_down = |node: &&Node| !node.counts_as_ready() || node.maintenance.turn.is_some() || is_not_ready(node);

@@ -1,4 +1,4 @@
-//! Requests to other servers outside Raft: startup checks, etcd snapshots, and requests on behalf
+//! Requests to other servers outside Raft: startup checks, stored files, and requests on behalf
 //! of a user.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use muster_state::{Bytes, record::AuditRecord};
 
 use super::{Client, lane};
 use crate::peers::agent_logs::{LogPart, LogRequest, WAIT_MAX};
-use crate::peers::backend::{SignError, SnapshotRequest};
+use crate::peers::backend::{FileRequest, SignError};
 use crate::peers::dial;
 use crate::peers::leader::Progress;
 use crate::peers::rpc::{MemberRequest, PeerRequest};
@@ -69,15 +69,18 @@ impl Client {
         dial::identify(peer, &credentials).await
     }
 
-    /// Reads a chunk of a stored etcd snapshot.
-    pub async fn read_snapshot(
+    /// Reads a chunk of a stored file.
+    pub async fn read_file(
         &self,
         to: ServerId,
         peer: &Peer,
-        request: SnapshotRequest,
+        request: FileRequest,
         within: Duration,
     ) -> Result<Result<Bytes, SignError>, TransportError> {
-        self.invoke((to, peer, within), &PeerRequest::Member(MemberRequest::Snapshot(request)), Vec::new()).await
+        let request = PeerRequest::Member(MemberRequest::ReadFile(request));
+        let (outcome, chunk): (Result<(), SignError>, _) =
+            self.invoke_for_attachment((to, peer, within), &request, Vec::new()).await?;
+        Ok(outcome.map(|()| Bytes(chunk)))
     }
 
     /// Reads agent log lines stored on another server. May wait for new lines for as long as the

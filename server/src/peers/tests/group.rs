@@ -77,10 +77,10 @@ impl Backend for Members {
         Ok(Vec::new())
     }
 
-    async fn snapshot(
+    async fn read_file(
         &self,
         _: ServerId,
-        _: crate::peers::backend::SnapshotRequest,
+        _: crate::peers::backend::FileRequest,
     ) -> Result<muster_state::Bytes, SignError> {
         Err(SignError::Moved)
     }

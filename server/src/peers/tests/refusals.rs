@@ -22,7 +22,7 @@ use tonic::{Code, Status};
 use super::*;
 use crate::clock::now_ms;
 use crate::peers::MESSAGE_BYTES_MAX;
-use crate::peers::backend::{SignError, SnapshotRequest};
+use crate::peers::backend::{FileRequest, SignError};
 use crate::peers::rpc::{PeerRequest, RaftRequest};
 
 /// Returns a raw gRPC client with a certificate for `terms`. It skips the checks of the production
@@ -264,10 +264,10 @@ async fn peer_client_sends_no_requests_until_startup_checks_pass_and_it_has_a_ce
 async fn only_members_may_read_etcd_snapshots() {
     let mut fleet = Fleet::new();
     let [leader, second, third] = fleet.three().await;
-    let ask = SnapshotRequest::Read { id: "a".into(), offset: 0 };
-    assert_eq!(third.client.read_snapshot(1, &leader.peer, ask.clone(), LONG).await, Ok(Err(SignError::Moved)));
+    let ask = FileRequest::EtcdSnapshot { id: "a".into(), offset: 0 };
+    assert_eq!(third.client.read_file(1, &leader.peer, ask.clone(), LONG).await, Ok(Err(SignError::Moved)));
     let refused = TransportError::Refused("server 9 is not a member of this fleet's Raft group".to_owned());
-    assert_eq!(fleet.client(9).read_snapshot(1, &leader.peer, ask, LONG).await, Err(refused));
+    assert_eq!(fleet.client(9).read_file(1, &leader.peer, ask, LONG).await, Err(refused));
     for member in [leader, second, third] {
         member.stop().await;
     }

@@ -44,6 +44,8 @@ pub enum PeerCall {
     ReadAudit,
     /// A chunk of an etcd snapshot.
     EtcdSnapshot,
+    /// A chunk of a bundle or an OS image.
+    Artifact,
 }
 
 /// The reason why a request to another server failed.

@@ -223,6 +223,7 @@ impl RecordHealth {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let (id, health) = (self.cluster, bounded(&self.health));
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let has_new_versions = cluster.health.api_server_versions != health.api_server_versions;
         cluster.health.api_server_versions = health.api_server_versions;
         cluster.health.outdated_unmanaged_node = health.outdated_unmanaged_node;
         let mut events = Vec::new();
@@ -242,6 +243,9 @@ impl RecordHealth {
         }
         for (is_warning, text) in events {
             state.event(is_warning, Reason::ConditionChanged, text, Some(id.clone()), None);
+        }
+        if has_new_versions {
+            state.refresh_installs();
         }
         // The conditions of control planes follow from those of their cluster.
         let planes: Vec<_> = state.control_planes(&id).map(|node| Change::Node(node.id.clone())).collect();

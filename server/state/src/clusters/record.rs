@@ -146,6 +146,9 @@ pub struct Cluster {
     /// the Node is gone, and a machine with that name does not begin its join before that.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub nodes_to_delete: BTreeSet<NodeName>,
+    /// The removed control-plane nodes that may still be etcd members, oldest first.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub removed_members: Vec<crate::record::PossibleMember>,
     /// When the leader last deleted each Node, in Unix milliseconds. A restore from an older snapshot
     /// brings the Node back. Entries that are older than every snapshot are pruned.
     #[serde(default, skip_serializing_if = "crate::is_default")]

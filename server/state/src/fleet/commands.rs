@@ -302,6 +302,15 @@ impl State {
         self.rollback.get_or_insert_default().proved_ms = self.now_ms;
         self.changes.push(Change::Fleet);
         self.event(true, Reason::DataRolledBack, warning(), None, None);
+        // The disks may have been installed in the lost part of the log.
+        let consenting = self.nodes.values_mut().filter(|node| node.install.wipe.is_some());
+        let ended: Vec<_> = consenting
+            .map(|node| {
+                node.end_wipe_consent();
+                node.id.clone()
+            })
+            .collect();
+        ended.iter().for_each(|id| self.refresh_node(id));
         self.pause_outdated(PauseReason::RolledBack);
     }
 

@@ -137,6 +137,8 @@ impl State {
         self.comparisons.clear();
         // The schedules come from the old servers' settings.
         self.backups = crate::record::Backups::default();
+        // A backup does not contain the artifacts' files.
+        self.artifacts.iter_mut().for_each(|stored| stored.servers.clear());
     }
 
     fn invalidate_nodes(&mut self) {
@@ -146,6 +148,8 @@ impl State {
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = invalidated_identity(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
+            // The disk may have been installed after the backup.
+            node.install.wipe = None;
             node.withdraw_jobs(|_| true, msg::job_fleet_restored(), self.now_ms);
         }
         // These removals cannot be undone, because the keys belonged to the old fleet.

@@ -120,6 +120,7 @@ impl GrantLock {
             LockKind::Init if !node.steps.is_empty() || node.failure.is_some() || !node.preflight_passed => {
                 Some(msg::not_ready_for_init())
             }
+            LockKind::Init if state.is_installing(node) => Some(msg::not_ready_for_init()),
             LockKind::Init | LockKind::ControlPlane => None,
             LockKind::EtcdJoin => {
                 let step = node.current_step().filter(|step| step.state == JobState::Waiting);

@@ -29,8 +29,8 @@ pub enum JobInput {
 /// The lifecycle state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobState {
-    /// The agent has not reported that the job has started. Background tasks, such as etcd
-    /// snapshots, never report their start, so they stay in this state until they end.
+    /// The agent has not reported that the job has started. Tasks other than installs never
+    /// report their start, so they stay in this state until they end.
     Waiting,
     /// The agent has reported that the job has started.
     Running,
@@ -227,4 +227,7 @@ pub enum Task {
     CheckVirtualIp(muster_cluster::virtual_ip::Requirement),
     /// Do this machine's part of a restore. The job's kind selects the part.
     Restore(muster_cluster::restore::RestoreTarget),
+    /// Install an operating system or the node software before the join. Holds the job's argument,
+    /// which is cleared when the job ends.
+    Install(String),
 }

@@ -57,6 +57,7 @@ impl AdoptNode {
         let (cluster, token) = (place.cluster.clone(), node.bootstrap_token.clone());
         token.iter().for_each(|token| state.revoke_bootstrap_token(token));
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
+        node.abandon_install();
         node.attempt += 1;
         node.steps = Job::steps(&self.node, &[JobKind::Adopt, JobKind::WaitReady], context.now_ms);
         // Muster has set none of the Node's labels and taints, so it must not remove any.

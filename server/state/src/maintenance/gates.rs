@@ -44,7 +44,8 @@ impl Cluster {
         fallbacks.fold(turn.drain.clone(), |options, fallback| options.or(fallback))
     }
 
-    pub(super) fn pool_of(&self, node: &Node) -> Option<&Pool> {
+    /// Returns the pool of `node`.
+    pub fn pool_of(&self, node: &Node) -> Option<&Pool> {
         self.spec.pool(&node.placement()?.pool)
     }
 

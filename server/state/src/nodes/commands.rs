@@ -200,6 +200,7 @@ pub(crate) fn remove(state: &mut State, id: &NodeId, reason: Message) {
     state.node_event(true, Reason::NodeRemoved, msg::detail(&label, &reason), id);
     let Some(node) = state.take_node(id) else { return };
     state.remember_removed(&node, &reason);
+    state.remember_possible_member(&node);
     state.keep_turn_of(&node);
     node.bootstrap_token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     let cluster = node.placement().map(|place| place.cluster.clone());
@@ -218,8 +219,8 @@ pub(crate) fn remove(state: &mut State, id: &NodeId, reason: Message) {
 }
 
 /// Retries a failed node, normally with a new join attempt. If the machine has already joined, or
-/// the failed step can be resumed, only that step runs again. A failed upgrade or reboot job is run
-/// again.
+/// the failed step can be resumed, only that step runs again. A failed install, upgrade or reboot job
+/// is run again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RetryNode {
@@ -238,6 +239,10 @@ impl RetryNode {
             state.retry_maintenance(&self.node);
             return Ok(());
         }
+        if !self.automatic && state.retry_install(&self.node) {
+            return Ok(());
+        }
+        let node = state.node(&self.node)?;
         let Some(failure) = node.failure.as_ref().filter(|_| node.has_stopped()) else {
             let problem = msg::retry_not_needed(&node.message);
             return Err(Refusal::WrongPhase { phase: node.phase, problem });

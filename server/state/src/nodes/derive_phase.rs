@@ -117,6 +117,9 @@ impl State {
             };
             return (Phase::Approved, why);
         };
+        if let Some((why, _)) = self.install_status(node) {
+            return (Phase::Installing, why);
+        }
         if self.clusters.get(cluster).is_some_and(Cluster::is_restoring) {
             return (Phase::WaitingForInit, msg::cluster_is_restored());
         }

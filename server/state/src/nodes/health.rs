@@ -19,6 +19,8 @@ pub enum NodeProblem {
     KubeletDown,
     /// The node was Ready and no longer is, for a reason other than a stopped kubelet.
     NotReady,
+    /// An install job has failed, or cannot start until a user acts.
+    InstallFailing,
 }
 
 impl Node {
@@ -50,6 +52,9 @@ impl State {
     pub fn node_problem(&self, node: &Node) -> Option<NodeProblem> {
         if node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final) {
             return None;
+        }
+        if node.phase == Phase::Installing {
+            return self.install_status(node).is_some_and(|(_, fails)| fails).then_some(NodeProblem::InstallFailing);
         }
         if node.phase == Phase::Preflight {
             let has_finding = !node.preflight_passed && node.preflight.as_ref().is_some_and(|report| !report.passes());

@@ -282,6 +282,9 @@ pub struct Node {
     /// The state of the node's drain, reboot or upgrade.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub maintenance: maintenance::record::NodeMaintenance,
+    /// The state of the jobs that install an operating system and the node software.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub install: crate::record::NodeInstall,
     /// The most recent join failure, if any.
     pub failure: Option<LastFailure>,
     /// The number of consecutive join failures.

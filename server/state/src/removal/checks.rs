@@ -52,7 +52,7 @@ pub(super) fn arithmetic(members: &[WatchedMember], id: &str) -> Message {
 impl State {
     /// Returns the node's member in the last known member list. A member's name decides before its
     /// address, which a machine only reports and may have taken over from another.
-    pub(super) fn listed_member<'a>(&'a self, cluster: &'a Cluster, node: &Node) -> Option<&'a WatchedMember> {
+    pub(crate) fn listed_member<'a>(&'a self, cluster: &'a Cluster, node: &Node) -> Option<&'a WatchedMember> {
         let members = &cluster.etcd.as_ref().filter(|_| node.is_control_plane())?.members;
         let is_unclaimed =
             |it: &&WatchedMember| self.control_planes(&cluster.id).all(|other| other.label() != it.member.name);

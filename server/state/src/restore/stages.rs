@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl Cluster {
-    pub(super) fn restored_snapshot(&self) -> Option<&Snapshot> {
+    pub(crate) fn restored_snapshot(&self) -> Option<&Snapshot> {
         let number = self.restore_snapshot()?;
         self.snapshots.kept.iter().find(|snapshot| snapshot.number == number)
     }

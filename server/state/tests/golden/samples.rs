@@ -1,5 +1,6 @@
 //! Sample values of every stored type.
 
+mod artifacts;
 mod backups;
 mod certificates;
 mod configuration;
@@ -80,7 +81,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     all.extend(kubectl::commands());
     all.extend(certificates::commands());
     all.extend(snapshots::commands().into_iter().chain(backups::commands()));
-    all.extend(drift::commands());
+    all.extend(drift::commands().into_iter().chain(artifacts::commands()));
     all.extend(maintenance::commands().into_iter().chain(configuration::commands()));
     all.extend(linking::commands().into_iter().chain(importing::commands()));
     all
@@ -339,6 +340,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("FinishServerUpgrade", Reply::FinishServerUpgrade(Version(2))),
         ("DeleteCluster", Reply::DeleteCluster(())),
     ];
+    all.extend(artifacts::replies());
     all.extend(kubectl::replies().into_iter().chain(maintenance::replies()).chain(configuration::replies()));
     all.extend(certificates::replies().into_iter().chain(snapshots::replies()).chain(drift::replies()));
     all.extend(linking::replies().into_iter().chain(importing::replies()).chain(backups::replies()));
@@ -381,6 +383,7 @@ pub(crate) fn rich() -> State {
     linking::add_to(&mut world);
     certificates::add_to(&mut world);
     snapshots::add_to(&mut world);
+    world.done(crate::artifacts::add(crate::artifacts::os_image("unused")));
     drift::add_to(&mut world);
     configuration::add_to(&mut world);
     maintenance::add_to(&mut world);

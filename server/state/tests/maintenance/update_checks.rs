@@ -40,3 +40,30 @@ fn number_of_check_update_jobs_per_node_is_capped() {
     assert_eq!(checks(&fleet, 1).len(), 6);
     assert!(fleet.world.apply(check(&["latest"])).is_err());
 }
+
+#[test]
+fn upgrade_of_a_bundle_pool_takes_its_files_from_the_bundle_unless_the_release_has_them() {
+    use muster_cluster::{artifact::FROM_SERVERS, enums::SoftwareSource, maintenance::upgrade::NamedFile};
+
+    let mut fleet = Fleet::new();
+    fleet.world.done(world::record_server(1));
+    (1..=5).for_each(|it| fleet.send_hello(&id(it), OLD, |hello| hello.facts.architecture = "x86_64".into()));
+    fleet.configure(|spec| spec.pools[1].install.software = Some(SoftwareSource::Bundle));
+    fleet.world.done(check(&[NEW]));
+    assert_eq!([1, 4].map(|machine| checks(&fleet, machine).len()), [1, 0], "the plan reports a missing bundle");
+    fleet.world.done(crate::artifacts::add(crate::artifacts::bundle(NEW)));
+    let mut rollout = upgrade(&[NEW]);
+    let runc = NamedFile { name: "runc".into(), url: "/runc".into(), sha256: "a".repeat(64), ..NamedFile::default() };
+    rollout.releases[0].files.push(runc.clone());
+    fleet.world.done(rollout);
+    fleet.run();
+    let target = |machine| -> Target {
+        let done = fleet.done.iter().find(|(node, kind, _)| *node == id(machine) && *kind == JobKind::UpdateKubelet);
+        serde_json::from_str(&done.unwrap().2).unwrap()
+    };
+    assert_eq!((target(1).software, target(1).files), (None, vec![runc]));
+    let worker = target(4);
+    let urls = |name: &str| Vec::from_iter(worker.files.iter().filter(|it| it.name == name).map(|it| it.url.as_str()));
+    assert_eq!((urls("runc"), urls("kubelet")), (vec!["/runc"], vec![FROM_SERVERS]));
+    assert_eq!(worker.software, Some(SoftwareSource::Bundle));
+}

@@ -112,7 +112,12 @@ fn check_jobs(state: &State) {
         assert!(node.jobs.iter().all(|job| unused.remove(&job.id)), "a job number is unassigned or duplicated");
         assert!(node.jobs.iter().filter(|job| !job.is_open()).count() <= limits::ENDED_JOBS_KEPT);
         assert!(node.steps.iter().chain(&node.jobs).all(|job| job.node == node.id));
-        for job in node.open_jobs() {
+        let installs: Vec<&Job> = node.open_jobs().filter(|job| job.kind.is_install()).collect();
+        if let [job, others @ ..] = &installs[..] {
+            let is_able = node.has_verified_key() && node.locked.is_none() && node.job_kinds.contains(job.kind);
+            assert!(is_able && node.steps.is_empty() && others.is_empty(), "{} can't do {}", node.id, job.id);
+        }
+        for job in node.open_jobs().filter(|job| !job.kind.is_install()) {
             let is_of_restore =
                 matches!(job.kind, JobKind::PrepareRestore | JobKind::StopControlPlane | JobKind::DiscardRestore);
             let is_member = is_of_restore || node.has_joined() || (node.is_returning() && !state.is_due(node, job));

@@ -2,11 +2,13 @@
 //!
 //! The repository is defined in a separate directory, and replaces the machine's own repositories
 //! in those commands. The two cannot be combined, because apt rejects a URL that is listed with 2
-//! different signing keys.
+//! different signing keys. A first installation with dnf or zypper adds the machine's repositories,
+//! for the packages' dependencies.
 
 use muster_cluster::maintenance::upgrade::NamedFile;
 use muster_cluster::release::repository::{SigningKey, expand};
 
+use super::super::checkpoint::STAGE;
 use super::super::{Upgrade, failed, write_failure};
 use super::Manager;
 use crate::instruction::JobKind;
@@ -63,11 +65,27 @@ impl Upgrade<'_> {
         let id = format!("muster-{}", self.target.version.replace('+', "_"));
         let key = key.map(|path| format!("gpgkey=file://{path}\n")).unwrap_or_default();
         let definition = format!("[{id}]\nname={id}\nbaseurl={url}\nenabled=1\ngpgcheck=1\n{key}");
-        self.write_repository_file("repos/muster.repo", definition.as_bytes())?;
+        let repos = if self.is_install() { self.copy_own_repositories()? } else { format!("{DIRECTORY}/repos") };
+        let path = format!("{repos}/muster.repo");
+        self.host.write_atomic(&path, 0o644, definition.as_bytes()).map_err(write_failure(&path))?;
         Ok(match manager {
-            Manager::Zypper => vec!["--reposd-dir".to_owned(), format!("{DIRECTORY}/repos")],
-            Manager::Apt | Manager::Dnf(_) => vec![format!("--setopt=reposdir={DIRECTORY}/repos")],
+            Manager::Zypper => vec!["--reposd-dir".to_owned(), repos],
+            Manager::Apt | Manager::Dnf(_) => vec![format!("--setopt=reposdir={repos}")],
         })
+    }
+
+    /// Copies the machine's RPM repository definitions into a directory that is deleted with the
+    /// staging directory, and returns its path. zypper reads only one such directory.
+    fn copy_own_repositories(&self) -> Result<String, JobResult> {
+        let copies = format!("{STAGE}/repos");
+        for directory in ["/etc/yum.repos.d", "/etc/zypp/repos.d"] {
+            for name in self.host.files(directory).unwrap_or_default() {
+                let content = self.host.read(&format!("{directory}/{name}"));
+                let copied = content.and_then(|it| self.host.write_atomic(&format!("{copies}/own-{name}"), 0o600, &it));
+                copied.map_err(write_failure(&copies))?;
+            }
+        }
+        Ok(copies)
     }
 
     /// Copies the signing key into [`DIRECTORY`] after verifying its digest, and returns its path.
@@ -78,6 +96,7 @@ impl Upgrade<'_> {
             let file = NamedFile { name, url: source, sha256, ..NamedFile::default() };
             source = format!("{DIRECTORY}/key.download");
             if !self.has_digest(&source, &file).await {
+                Box::pin(self.install_download_tool(&file.url, manager)).await?;
                 self.download_and_verify(&file, &source).await?;
             }
         }

@@ -11,9 +11,10 @@ use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::stock_machine::StockMachine;
 use crate::api::{self, Request, Response};
 use crate::etcd::EtcdError;
-use crate::host::{Call, Entry, EntryKind, Exit, Host, ImageState, OnLine, Output, PodProcess, Volume};
+use crate::host::{Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Volume};
 use crate::kubeadm::Cause;
 use crate::kubeadm::control_plane::PODS;
 use crate::maintenance::update::binaries::PARTIAL;
@@ -126,6 +127,8 @@ pub(super) struct World {
     pub(super) dead_endpoint: Option<&'static str>,
     /// The number of jobs that have started. Each advances the wall clock by 1 s.
     pub(super) jobs: u64,
+    /// The simulated containerd and host tools. Without it, every program and the runtime exist.
+    pub(super) stock: Option<StockMachine>,
 }
 
 impl World {
@@ -135,6 +138,12 @@ impl World {
 
     pub(super) fn write(&mut self, path: &str, content: &str) {
         self.files.insert(path.to_owned(), content.to_owned());
+    }
+
+    /// Returns the path of the installed binary `program`.
+    pub(super) fn find(&self, program: &str) -> Option<String> {
+        let paths = ["", "/usr/local/bin/", "/usr/bin/"].map(|directory| format!("{directory}{program}"));
+        paths.into_iter().find(|path| self.files.contains_key(path))
     }
 
     fn live(&mut self) -> io::Result<()> {
@@ -219,6 +228,7 @@ impl World {
                     .map(|it| format!("r/{it}\n"))
                     .concat());
             }
+            ["init", "phase", "preflight", ..] => {}
             ["init", "phase", rest @ ..] => self.init_phase(version, rest),
             ["upgrade", "apply", "--help"] if self.is_before_1_32 => {}
             ["upgrade", _, "--help"] if self.is_before_1_32 => return Ok(PHASES.replace("addon x\n", "")),
@@ -300,7 +310,7 @@ impl World {
             if words.contains(&"--download-only") {
                 self.write(&format!("/var/lib/muster-upgrade/packages/{name}_1.34.3-1.1_amd64.deb"), name);
             } else if !words.contains(&"--simulate") {
-                assert!(self.kubelet.is_some(), "apt may take minutes");
+                assert!(self.kubelet.is_some() || self.stock.is_some(), "apt may take minutes");
                 self.write(&format!("/usr/bin/{name}"), NEW);
                 self.write(&format!("/packages/{name}"), NEW);
                 self.held.remove(name);
@@ -309,8 +319,10 @@ impl World {
     }
 
     fn run(&mut self, program: &str, words: &[&str], line: &str) -> Result<String, String> {
-        let version =
-            self.file(&if program.starts_with('/') { program.to_owned() } else { format!("/usr/bin/{program}") });
+        let version = self.file(&self.find(program).unwrap_or_default());
+        if let Some(answer) = self.run_on_stock_machine(program, &version, words) {
+            return answer;
+        }
         match (program.rsplit('/').next().unwrap(), words) {
             ("kubeadm" | "kubelet" | "kubectl", _) if version.is_empty() => return Err("no such program".to_owned()),
             ("kubeadm", _) => return self.kubeadm(&version, words),
@@ -393,12 +405,23 @@ impl Host for Scripted {
         Volume { free_and_total_bytes, ..Volume::default() }
     }
     async fn answers(&self, path: &str) -> bool {
-        !path.contains("kubelet") || self.world().kubelet.is_some()
+        let world = self.world();
+        match &world.stock {
+            _ if path.contains("kubelet") => world.kubelet.is_some(),
+            Some(stock) => stock.socket == Some(path),
+            None => true,
+        }
     }
     fn write_atomic(&self, path: &str, _: u32, content: &[u8]) -> io::Result<()> {
         self.alive().map(|mut world| world.write(path, &String::from_utf8_lossy(content)))
     }
     fn sync_dirs(&self, _: &[&str]) -> io::Result<()> {
+        let mut world = self.world();
+        if world.changes_until_crash != Some(0) {
+            world.stock.iter_mut().for_each(|stock| stock.unflushed.clear());
+        } else if world.stock.is_some() {
+            return Err(io::Error::other("dead"));
+        }
         Ok(())
     }
     fn remove(&self, path: &str) -> io::Result<()> {
@@ -421,10 +444,28 @@ impl Host for Scripted {
         Ok(())
     }
     fn has_program(&self, program: &str) -> bool {
-        program != "kubectl" || self.exists("/usr/bin/kubectl")
+        self.program_path(program).is_some()
+    }
+    fn program_path(&self, program: &str) -> Option<String> {
+        let world = self.world();
+        world.find(program).or((program != "kubectl" && world.stock.is_none()).then(|| format!("/usr/bin/{program}")))
+    }
+    async fn image_pin(&self, _: &str, image: &str) -> io::Result<ImagePin> {
+        let world = self.world();
+        let is_pinned = world.stock.as_ref().is_some_and(|stock| stock.pinned.contains(image));
+        Ok(ImagePin { id: if world.images.contains(image) { format!("id-{image}") } else { String::new() }, is_pinned })
+    }
+    async fn remove_image(&self, _: &str, image: &str) -> io::Result<()> {
+        let mut world = self.alive()?;
+        world.images.remove(image);
+        world.stock.iter_mut().for_each(|stock| stock.damaged.retain(|it| it != image));
+        Ok(())
     }
     async fn image_state(&self, _: &str, image: &str) -> io::Result<ImageState> {
         Ok(match self.world() {
+            world if world.stock.as_ref().is_some_and(|stock| stock.socket.is_none()) => {
+                return Err(io::ErrorKind::ConnectionRefused.into());
+            }
             world if world.foreign_images.contains(image) => ImageState::WrongArchitecture("s390x".to_owned()),
             world if world.images.contains(image) => ImageState::Present,
             _ => ImageState::Absent,

@@ -42,14 +42,15 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
     let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, node replace, \
-        node retry, node skip, node uncordon, node unlock, lock release, lock list, token create, token list, wait";
+        node retry, node skip, node uncordon, node unlock, node wipe-disk, lock release, lock list, token create, \
+        token list, wait";
     check("--cluster other", true, selecting);
 }
 
 #[test]
 fn offline_commands_reject_client_options() {
-    let without_config =
-        "cluster import, cluster schema, cluster validate, completion, help, manual, pin, demo, server init";
+    let without_config = "bundle create, cluster import, cluster schema, cluster validate, completion, help, manual, \
+        pin, demo, server init";
     let without_context = format!(
         "{without_config}, context add, context list, context use, restore, serve, server join, storage backup, \
          storage force-new-cluster"

@@ -145,6 +145,7 @@ fn colour(phase: Phase) -> &'static str {
     match phase {
         Phase::Discovered => "#c9ced4",
         Phase::Approved => "#9aa3ad",
+        Phase::Installing => "#5fb4c9",
         Phase::Preflight => "#66707b",
         Phase::PendingApproval => "#d99a2b",
         Phase::WaitingForInit => "#c8b66a",

@@ -109,6 +109,7 @@ fn bar_style(part: Part, palette: Palette) -> (char, Color) {
     let (ch, colour) = match phase {
         Phase::Discovered => ('d', Color::Gray),
         Phase::Approved => ('a', Color::Gray),
+        Phase::Installing => ('S', Color::LightBlue),
         Phase::Preflight => ('f', Color::Gray),
         Phase::PendingApproval => ('?', Color::Yellow),
         Phase::WaitingForInit => ('i', Color::DarkGray),

@@ -60,6 +60,7 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, placement) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?))) {
         let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&placement.pool).map(|it| (&it.labels, &it.taints)));
+        let [had, has] = [&cluster.spec, new].map(|spec| spec.pool(&placement.pool).map(|it| &it.install));
         let why = match is_named.get(&placement.name) {
             Some((pool, _)) if pool.name != placement.pool => {
                 format!("listed in pool {}, and stay in pool {} until they rejoin", pool.name, placement.pool)
@@ -75,6 +76,9 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
             }
             _ if was != is && node.has_joined() => {
                 format!("labels or taints of pool {} changed; Muster will update the Nodes", placement.pool)
+            }
+            _ if had != has && node.has_joined() => {
+                format!("install of pool {} changed, which takes effect at their next upgrade or join", placement.pool)
             }
             _ => continue,
         };

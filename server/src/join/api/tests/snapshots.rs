@@ -12,7 +12,7 @@ use super::*;
 use crate::{
     context::sealed_secret::Secret,
     etcd_backup::{Download, Export, SnapshotChunk, check_restorable, receive},
-    peers::backend::{Backend as _, SnapshotRequest},
+    peers::backend::{Backend as _, FileRequest},
 };
 
 /// The private key of the requested snapshot.
@@ -88,7 +88,7 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     put(honest.clone()).await.unwrap();
     assert!(matches!(put(honest).await, Err(SignError::Refused(_))), "twice");
     assert!(
-        server.snapshot(2, SnapshotRequest::Read { id, offset: 0 }).await.is_err(),
+        server.read_file(2, FileRequest::EtcdSnapshot { id, offset: 0 }).await.is_err(),
         "server 2 does not store this snapshot"
     );
     test_server.stop().await;

@@ -106,6 +106,7 @@ impl CreateCluster {
             maintenance: crate::maintenance::record::ClusterMaintenance::default(),
             past_names: PastNames::default(),
             nodes_to_delete: std::collections::BTreeSet::new(),
+            removed_members: Vec::new(),
             deleted_nodes: std::collections::BTreeMap::new(),
             restore: None,
             renewals: BTreeMap::new(),

@@ -71,6 +71,7 @@ impl UpdateCluster {
         self.check(state)?;
         let configuration = self.preview(state)?.configuration;
         let Self { id, spec, tokens, rollout, .. } = self;
+        state.end_outdated_wipe_consents(&id, &spec);
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
         if cluster.spec != spec || cluster.configuration != configuration {
             cluster.configuration = configuration;

@@ -97,6 +97,7 @@ impl ApproveNode {
         replaced.retain(|other| Some(other) != former.as_ref());
         self.check_replacement_is_safe(state, &replaced)?;
         replaced.iter().try_for_each(|other| check_replaceable(state, other))?;
+        let records: Vec<Node> = replaced.iter().filter_map(|other| state.nodes.get(other)).cloned().collect();
         replaced.iter().for_each(|other| remove(state, other, msg::replaced_by_new_keys()));
         if let Some(former) = &former {
             resume::resume_from_backup(state, &self.node, former);
@@ -105,6 +106,7 @@ impl ApproveNode {
                 (node.approval_status, node.probed_ms) = (ApprovalStatus::Admitted(placement), None);
                 node.other_than.clear();
             })?;
+            records.iter().for_each(|record| state.inherit_wipe_consent(&self.node, record));
         }
         self.finish(state, former.as_ref().unwrap_or(&self.node), is_there)
     }

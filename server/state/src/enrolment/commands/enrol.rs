@@ -162,7 +162,7 @@ impl Enrol {
             !crate::enrolment::duplicate_hardware::same_hardware_ids(&node.facts, &self.facts),
         );
         let is_expected = self.device_key_worker(state).is_some();
-        remove_replaced_node(state, replaces.as_ref());
+        let replaced = remove_replaced_node(state, replaces.as_ref());
         if matches!(approval_status, ApprovalStatus::Admitted(_)) {
             state.readmit(&self.key, &self.facts);
         }
@@ -184,6 +184,7 @@ impl Enrol {
             let moved = before != node.approval_status;
             (before, moved || facts_changed)
         })?;
+        replaced.iter().for_each(|record| state.inherit_wipe_consent(&id, record));
         device_key::detect_device_key_clones(state, &id, false);
         // A repeated request without changes wakes no watcher.
         if has_moved {
@@ -213,6 +214,7 @@ impl Enrol {
         }
         let Decision { approval_status, redeems, replaces } = self.decide(state, context, None)?;
         let is_expected = self.device_key_worker(state).is_some();
+        let mut replaced = None;
         if matches!(approval_status, ApprovalStatus::Pending { .. }) {
             // A queue full of unapproved clients must not lock out a known worker. Two entries are
             // reserved per device key, because one may be from the previous boot.
@@ -221,12 +223,13 @@ impl Enrol {
                 queue::check(state, &self.from)?;
             }
         } else {
-            remove_replaced_node(state, replaces.as_ref());
+            replaced = remove_replaced_node(state, replaces.as_ref());
             state.readmit(&self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &self.candidate);
         let id = self.candidate.clone();
         state.put_node(self.record(context, approval_status, redeems));
+        replaced.iter().for_each(|record| state.inherit_wipe_consent(&id, record));
         if !is_expected {
             warn_of_conflict(state, &id, None);
         }
@@ -287,6 +290,7 @@ impl Enrol {
             other_than: BTreeSet::new(),
             drift: crate::record::NodeDrift::default(),
             maintenance: crate::maintenance::record::NodeMaintenance::default(),
+            install: crate::record::NodeInstall::default(),
             api: None,
             requests: Vec::new(),
             revision: 0,
@@ -294,11 +298,11 @@ impl Enrol {
     }
 }
 
-/// Removes the node that the re-enrolling machine replaces, if any.
-fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) {
-    if let Some(former) = former {
-        remove(state, former, msg::replaced_after_key_loss());
-    }
+/// Removes the node that the re-enrolling machine replaces, if any, and returns its record.
+fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) -> Option<Node> {
+    let record = state.nodes.get(former?)?.clone();
+    remove(state, &record.id, msg::replaced_after_key_loss());
+    Some(record)
 }
 
 /// Consumes one use of an enrolment token. The caller must have validated the token in the same

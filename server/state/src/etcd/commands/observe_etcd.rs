@@ -65,6 +65,8 @@ impl ObserveEtcd {
             let members: Vec<EtcdMember> = members.into_iter().map(|watched| watched.member).collect();
             release_lock_if_safe(state, &self.cluster, &about, &members);
         }
+        state.forget_former_members(&self.cluster);
+        state.refresh_installs();
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
@@ -90,6 +92,7 @@ fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, contex
         view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
     }
     state.event(true, Reason::EtcdUnreachable, text, Some(id.clone()), None);
+    state.refresh_installs();
     state.refresh_cluster(id);
     Ok(())
 }

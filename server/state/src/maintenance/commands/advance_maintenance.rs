@@ -230,9 +230,7 @@ fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) 
 /// latest upgrade, even if that upgrade was cancelled.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
     let upgrade = cluster.maintenance.rollout.as_ref()?;
-    let (spec, control_plane) = (&cluster.spec, node.is_control_plane());
-    let files = upgrade.release().into_iter().flat_map(|release| &release.files);
-    let ran_init = node.ran_init();
+    let (spec, ran_init) = (&cluster.spec, node.ran_init());
     let registration = &(if ran_init { &spec.kubeadm.init } else { &spec.kubeadm.join })["nodeRegistration"];
     let ignored = registration["ignorePreflightErrors"].as_array().into_iter().flatten();
     let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane)
@@ -242,15 +240,12 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
         version: upgrade.version().to_owned(),
         generation: upgrade.generation().unwrap_or_default(),
         overwrite_drift: upgrade.options.overwrite_drift,
-        files: files.filter(|file| control_plane || !file.control_planes_only).cloned().collect(),
-        package_repository: spec.kubernetes.package_repository.clone(),
         etcd_tag: etcd_step.map(EtcdStep::image_tag).unwrap_or_default(),
-        control_plane,
         first: is_first,
         patches: cluster.patches_of(node),
-        excluded: if cluster.origin == Origin::Created { spec.excluded() } else { Vec::new() },
         imported: cluster.origin != Origin::Created,
         ignored_checks: ignored.filter_map(|check| check.as_str()).map(str::to_owned).collect(),
+        ..state.software_target(cluster, node, upgrade.release())
     })
 }
 

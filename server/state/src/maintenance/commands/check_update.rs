@@ -36,7 +36,8 @@ pub struct CheckUpdate {
 
 impl CheckUpdate {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(u64, u64), Refusal> {
-        let is_paused = state.cluster(&self.cluster)?.safety_pause().is_some();
+        let cluster = state.cluster(&self.cluster)?;
+        let is_paused = cluster.safety_pause().is_some();
         if !(1..=limits::RELEASES_MAX).contains(&self.releases.len()) {
             return Err(Refusal::invalid("releases", msg::invalid_release_count(&limits::RELEASES_MAX)));
         }
@@ -50,7 +51,12 @@ impl CheckUpdate {
         let mut jobs: Vec<(NodeId, Target)> = Vec::new();
         for node in state.nodes_of(&self.cluster).filter(is_able) {
             let needed = self.releases.iter().filter(|release| node.needs_download(release));
-            jobs.extend(needed.map(|release| (node.id.clone(), self.target(node, release))));
+            // The plan reports a missing bundle itself.
+            for release in needed.filter(|release| state.missing_bundle(cluster, node, release).is_none()) {
+                let (package_repository, target) =
+                    (self.package_repository.clone(), state.software_target(cluster, node, Some(release)));
+                jobs.push((node.id.clone(), Target { package_repository, ..target }));
+            }
         }
         let first = state.last_job + 1;
         for (id, target) in jobs {
@@ -59,17 +65,6 @@ impl CheckUpdate {
             state.add_job(&id, JobKind::CheckUpdate, |job| Job { input, ..job });
         }
         Ok((first, state.last_job))
-    }
-
-    fn target(&self, node: &Node, release: &Release) -> Target {
-        let control_plane = node.is_control_plane();
-        Target {
-            version: release.version.clone(),
-            files: release.files.iter().filter(|file| control_plane || !file.control_planes_only).cloned().collect(),
-            package_repository: self.package_repository.clone(),
-            control_plane,
-            ..Target::default()
-        }
     }
 }
 

@@ -87,6 +87,7 @@ impl RecordHello {
             let before = node.preflight.replace(preflight);
             state.pause_on_report(&self.node, before.as_ref());
         }
+        state.note_boot_from_disk(&self.node);
         if rebooted {
             state.node_event(false, Reason::NodeRebooted, msg::node_rebooted(), &self.node);
         }

@@ -49,9 +49,12 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     };
     let (address, endpoint) = ([192, 0, 2, 100].into(), "k8s.prod:6443".into());
     let check_address = muster_state::command::CheckVirtualIp { cluster: "c1".into(), address, endpoint };
+    let wipe = muster_state::command::WipeDisk { node: "n1".into(), disk: Some("naa.5002".into()), facts_revision: 2 };
     vec![
         ("CheckUpdate", plain(check)),
         ("CheckVirtualIp", plain(check_address)),
+        ("AdvanceInstall", plain(muster_state::command::AdvanceInstall { node: "n1".into() })),
+        ("WipeDisk", plain(wipe)),
         ("StartRollout", plain(with_files)),
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
@@ -70,6 +73,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("AdvanceMaintenance", Reply::AdvanceMaintenance(())),
         ("CheckUpdate", Reply::CheckUpdate((1, 5))),
         ("CheckVirtualIp", Reply::CheckVirtualIp((1, 3))),
+        ("AdvanceInstall", Reply::AdvanceInstall(())),
+        ("WipeDisk", Reply::WipeDisk(())),
         ("RecordDrain", Reply::RecordDrain(())),
         ("RecordSurvey", Reply::RecordSurvey(())),
         ("RecordClock", Reply::RecordClock(())),

@@ -18,6 +18,16 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
                 job.input = JobInput::Task(Box::new(Task::CheckUpdate(String::new())));
             }
         }
+        (Task::Install(argument), _) => {
+            if let Some(job) = state.nodes.get_mut(&job.node).and_then(|node| node.job_mut(&job.id)) {
+                job.input = JobInput::Task(Box::new(Task::Install(String::new())));
+            }
+            state.record_install_result(job, argument);
+            // A failing job is retried without limit.
+            if job.state == JobState::Done || job.failures == 1 {
+                emit_job_finished(state, job);
+            }
+        }
         (Task::Restore(_), _) => {
             emit_job_finished(state, job);
             state.record_restore_job(&cluster, job);

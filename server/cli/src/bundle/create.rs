@@ -1,0 +1,258 @@
+//! `muster bundle create`: downloads the binaries and container images of one Kubernetes version, and
+//! writes them to one file. See [`muster_cluster::artifact`] for the format.
+
+mod cache;
+mod images;
+mod oci;
+mod releases;
+#[cfg(test)]
+mod tests;
+
+use std::fs::File;
+use std::io::{self, BufWriter, Read, Seek as _, Write};
+use std::path::{Path, PathBuf};
+
+use aws_lc_rs::digest;
+use indicatif::HumanBytes;
+use muster_cluster::artifact::{self, Artifact, ArtifactFile, ArtifactKind};
+use muster_kubeadm::version::KubernetesVersion;
+use serde::Serialize;
+use tempfile::NamedTempFile;
+
+use crate::console::{Console, Table};
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+use crate::new_file;
+use cache::Cache;
+use images::{Reference, RegistryMirror};
+use releases::Release;
+
+/// The arguments of `muster bundle create`.
+#[derive(Debug, Clone, clap::Args)]
+#[group(id = "BundleCreateArgs")]
+pub struct Args {
+    /// Kubernetes version, such as v1.34.3
+    #[arg(value_name = "VERSION", value_parser = kubernetes_version)]
+    kubernetes: KubernetesVersion,
+    /// Write the bundle to this new file [default: bundle-VERSION-ARCH.tar]
+    #[arg(long, value_name = "FILE")]
+    file: Option<PathBuf>,
+    /// CPU architecture of the machines
+    #[arg(long, value_enum, default_value = "x86_64")]
+    arch: Architecture,
+    /// Use the image settings of this cluster file, and include the images of its manifests
+    #[arg(short = 'f', long, value_name = "FILE")]
+    cluster_file: Option<PathBuf>,
+    /// Include the images of this Kubernetes manifest; can be repeated
+    #[arg(long, value_name = "FILE")]
+    manifest: Vec<PathBuf>,
+    /// Include this image; can be repeated
+    #[arg(long, value_name = "IMAGE", value_parser = Reference::parse)]
+    image: Vec<Reference>,
+    /// Keep downloads in this directory [default: ~/.cache/muster/bundle]
+    #[arg(long, value_name = "DIR")]
+    cache_dir: Option<PathBuf>,
+    /// Version of containerd
+    #[arg(long, value_name = "VERSION", default_value = releases::CONTAINERD_VERSION, value_parser = releases::version, help_heading = "Versions")]
+    containerd_version: String,
+    /// Version of runc
+    #[arg(long, value_name = "VERSION", default_value = releases::RUNC_VERSION, value_parser = releases::version, help_heading = "Versions")]
+    runc_version: String,
+    /// Version of the CNI plugins
+    #[arg(long, value_name = "VERSION", default_value = releases::CNI_PLUGINS_VERSION, value_parser = releases::version, help_heading = "Versions")]
+    cni_plugins_version: String,
+    /// Version of crictl [default: the first release for the Kubernetes minor version]
+    #[arg(long, value_name = "VERSION", value_parser = releases::version, help_heading = "Versions")]
+    crictl_version: Option<String>,
+    /// Download kubeadm, the kubelet and kubectl from this site
+    #[arg(long, value_name = "URL", default_value = "https://dl.k8s.io", value_parser = releases::base_url, help_heading = "Mirrors")]
+    kubernetes_mirror: String,
+    /// Download containerd, runc, the CNI plugins and crictl from this site
+    #[arg(long, value_name = "URL", default_value = "https://github.com", value_parser = releases::base_url, help_heading = "Mirrors")]
+    github_mirror: String,
+    /// Pull the images of one registry, or of all others, from a mirror; images keep their names; can be repeated
+    #[arg(long, value_name = "[REGISTRY=]URL", value_parser = RegistryMirror::parse, help_heading = "Mirrors")]
+    registry_mirror: Vec<RegistryMirror>,
+}
+
+/// A CPU architecture for which all of a bundle's projects publish releases.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, strum::Display)]
+enum Architecture {
+    #[value(name = "x86_64", alias = "amd64")]
+    #[strum(to_string = "x86_64")]
+    X86_64,
+    #[value(alias = "arm64")]
+    #[strum(to_string = "aarch64")]
+    Aarch64,
+}
+
+impl Architecture {
+    /// Returns the name that Go and OCI use.
+    fn go_name(self) -> &'static str {
+        match self {
+            Self::X86_64 => "amd64",
+            Self::Aarch64 => "arm64",
+        }
+    }
+}
+
+fn kubernetes_version(text: &str) -> Result<KubernetesVersion, String> {
+    muster_kubeadm::cluster_spec::check_version(text)?;
+    KubernetesVersion::parse(text).map_err(|error| error.to_string())
+}
+
+/// One file of the bundle.
+struct Entry {
+    file: ArtifactFile,
+    content: File,
+    version: String,
+    /// The names of the images in an image archive.
+    images: Vec<String>,
+}
+
+/// The JSON and YAML output.
+#[derive(Serialize)]
+struct Created<'a> {
+    file: &'a str,
+    sha256: &'a str,
+    index: &'a Artifact,
+    images: Vec<&'a String>,
+}
+
+/// Creates a bundle, and prints its contents and digest.
+///
+/// # Errors
+/// Fails if curl or skopeo is missing, a download fails or does not match its checksum, an image does not
+/// exist for the architecture, or the file exists or cannot be written.
+pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
+    let path = args.file.clone().unwrap_or_else(|| format!("bundle-{}-{}.tar", args.kubernetes, args.arch).into());
+    let unwritable = |error: io::Error| failed(format!("cannot write {}: {error}", path.display()));
+    new_file::ensure_absent(&path, "bundle")?;
+    // An unwritable path must fail before the downloads, and an interrupted download must leave no file.
+    drop(new_file::create_temp(&path).map_err(unwritable)?);
+    let (cluster, added) = images::read_inputs(args, console)?;
+    let cache = Cache::open(args.cache_dir.as_deref(), environment, console)?;
+
+    let mut entries = Vec::new();
+    for release in Release::all(args) {
+        entries.push(download(&release, &cache, console)?);
+    }
+    let kubeadm = cache.download(&Release::kubeadm_for_this_host(args)?, console)?.0;
+    let listed = images::list(&kubeadm, &args.kubernetes, &cluster)?;
+    let (everywhere, control_plane) = images::split(listed, added, &args.kubernetes, cluster.has_external_etcd());
+    for (name, references) in [(artifact::IMAGES, everywhere), (artifact::CONTROL_PLANE_IMAGES, control_plane)] {
+        let pull = |reference| oci::pull(reference, args, &cache, console);
+        let pulled = references.iter().map(pull).collect::<Result<Vec<_>, _>>()?;
+        let (file, content) = pack(name, &pulled, &cache).map_err(|error| cache.failure(&error))?;
+        let images = references.iter().map(Reference::to_string).collect();
+        entries.push(Entry { file, content, version: args.kubernetes.to_string(), images });
+    }
+
+    let index = Artifact {
+        kind: ArtifactKind::Bundle,
+        name: args.kubernetes.to_string(),
+        architecture: args.arch.to_string(),
+        files: entries.iter().map(|entry| entry.file.clone()).collect(),
+    };
+    let spinner = console.spinner("Writing the bundle");
+    let written = new_file::create_temp(&path).and_then(|file| write(file, &path, &index, &entries));
+    spinner.finish_and_clear();
+    report(&path, &written.map_err(unwritable)?, &index, &entries, console).map(|()| Exit::Done)
+}
+
+fn download(release: &Release, cache: &Cache, console: &mut Console) -> Result<Entry, Failure> {
+    let (path, sha256) = cache.download(release, console)?;
+    let content = File::open(path).map_err(|error| cache.failure(&error))?;
+    let size = content.metadata().map_err(|error| cache.failure(&error))?.len();
+    let file = ArtifactFile { name: release.name.to_owned(), sha256, size };
+    Ok(Entry { file, content, version: release.version.clone(), images: Vec::new() })
+}
+
+/// Writes an image archive to an unnamed file, because the index that precedes it needs its digest.
+fn pack(name: &str, images: &[oci::Image], cache: &Cache) -> io::Result<(ArtifactFile, File)> {
+    let mut content = tempfile::tempfile_in(&cache.directory)?;
+    let sha256 = write_tar(&content, |archive| oci::append_layout(archive, images))?;
+    let size = content.stream_position()?;
+    content.rewind()?;
+    Ok((ArtifactFile { name: name.to_owned(), sha256, size }, content))
+}
+
+/// Writes the bundle, moves it to `path`, and returns its SHA-256.
+fn write(file: NamedTempFile, path: &Path, index: &Artifact, entries: &[Entry]) -> io::Result<String> {
+    let sha256 = write_tar(file.as_file(), |archive| {
+        append_bytes(archive, artifact::INDEX, &serde_json::to_vec_pretty(index)?)?;
+        entries.iter().try_for_each(|entry| append(archive, &entry.file.name, entry.file.size, &entry.content))
+    })?;
+    new_file::persist(file, path).map(|()| sha256)
+}
+
+fn report(
+    path: &Path,
+    sha256: &str,
+    index: &Artifact,
+    entries: &[Entry],
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let (mut table, mut image_table) = (Table::new(["FILE", "SIZE", "VERSION"]), Table::new(["IMAGE", "FILE"]));
+    for Entry { file, version, images, .. } in entries {
+        table.row([file.name.clone(), HumanBytes(file.size).to_string(), version.clone()]);
+        for image in images {
+            image_table.row([image.clone(), file.name.clone()]);
+        }
+    }
+    let file = path.display().to_string();
+    let created = Created { file: &file, sha256, index, images: entries.iter().flat_map(|it| &it.images).collect() };
+    let [files, images] = [table, image_table].map(|table| table.render(console.has_colour()));
+    let text = format!("{}\n\n{}\n\nCreated {file}\nSHA-256: {sha256}", files.trim_end(), images.trim_end());
+    console.print_result("BundleFile", &created, &file, &text)?;
+    console.next(&format!("muster bundle upload {file}"));
+    Ok(())
+}
+
+type Archive<'a> = tar::Builder<Hashing<BufWriter<&'a File>>>;
+
+/// Writes a tar archive with the entries that `fill` appends, and returns its SHA-256.
+fn write_tar(file: &File, fill: impl FnOnce(&mut Archive<'_>) -> io::Result<()>) -> io::Result<String> {
+    let hashing = Hashing(BufWriter::with_capacity(1 << 20, file), digest::Context::new(&digest::SHA256));
+    let mut archive = tar::Builder::new(hashing);
+    fill(&mut archive)?;
+    let mut writer = archive.into_inner()?;
+    writer.flush()?;
+    Ok(hex::encode(writer.1.finish()))
+}
+
+/// Appends a file without a time or an owner, so that equal inputs yield an identical archive.
+fn append(archive: &mut Archive<'_>, name: &str, size: u64, content: impl Read) -> io::Result<()> {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(size);
+    header.set_mode(0o644);
+    archive.append_data(&mut header, name, content)
+}
+
+fn append_bytes(archive: &mut Archive<'_>, name: &str, content: &[u8]) -> io::Result<()> {
+    append(archive, name, content.len() as u64, content)
+}
+
+/// A writer that hashes all that it writes.
+struct Hashing<W>(W, digest::Context);
+
+impl<W: Write> Write for Hashing<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.0.write(bytes)?;
+        self.1.update(&bytes[..written]);
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+/// Checks whether the file at `path` is readable and has this SHA-256, in lowercase hexadecimal.
+fn has_digest(path: &Path, sha256: &str) -> bool {
+    File::open(path).and_then(crate::artifact::sha256).is_ok_and(|(actual, _size)| actual == sha256)
+}
+
+fn failed(message: String) -> Failure {
+    Failure::new(Exit::Failed, message)
+}

@@ -1,0 +1,167 @@
+//! The download cache, and the running of curl and skopeo. Entries are named by their SHA-256 and
+//! verified at each use.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use indicatif::HumanBytes;
+
+use super::releases::Release;
+use super::{failed, has_digest};
+use crate::console::{Console, plain};
+use crate::environment::Environment;
+use crate::exit::{Exit, Failure};
+
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
+/// The size limit of a checksum file in bytes, which curl's output would otherwise not have.
+const CHECKSUMS_BYTES_MAX: &str = "1048576";
+
+/// A cache directory that this process has locked.
+pub(super) struct Cache {
+    pub(super) directory: PathBuf,
+    _lock: File,
+}
+
+impl Cache {
+    /// Checks that curl and skopeo are installed, and then creates and locks the cache.
+    pub(super) fn open(
+        directory: Option<&Path>,
+        environment: &Environment,
+        console: &mut Console,
+    ) -> Result<Self, Failure> {
+        for tool in ["curl", "skopeo"] {
+            output(Command::new(tool).arg("--version")).map_err(|why| {
+                failed(format!("a bundle is created with curl and skopeo: {why}"))
+                    .with_next(format!("install {tool} with your distribution's package manager"))
+            })?;
+        }
+        let default = || environment.home.as_ref().map(|home| home.join(".cache/muster/bundle"));
+        let directory = directory.map(Path::to_owned).or_else(default);
+        let directory = directory.ok_or_else(|| Failure::new(Exit::Usage, "HOME is not set: use --cache-dir"))?;
+        Self::lock(&directory, console).map_err(|error| unusable(&directory, &error))
+    }
+
+    pub(super) fn lock(directory: &Path, console: &mut Console) -> io::Result<Self> {
+        // kubeadm runs from this directory, so other users must not write to it.
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let lock = File::open(directory)?;
+        if lock.try_lock().is_err() {
+            console.info(&format!("Waiting for another command that uses {}", directory.display()));
+            lock.lock()?;
+        }
+        Ok(Self { directory: directory.canonicalize()?, _lock: lock })
+    }
+
+    pub(super) fn failure(&self, error: &io::Error) -> Failure {
+        unusable(&self.directory, error)
+    }
+
+    /// Returns the path and SHA-256 of a release file that matches its published checksum. Resumes an
+    /// interrupted download.
+    pub(super) fn download(&self, release: &Release, console: &mut Console) -> Result<(PathBuf, String), Failure> {
+        let Release { name, version, url, checksum_url } = release;
+        let unavailable = |url: &str, why: String| {
+            failed(format!("cannot download {url}: {why}")).with_next("check the version, the mirror and the network")
+        };
+        let checksums = output(curl(checksum_url).args(["--max-filesize", CHECKSUMS_BYTES_MAX]));
+        let checksums = checksums.map_err(|why| unavailable(checksum_url, why))?;
+        let sha256 = release.checksum_in(&String::from_utf8_lossy(&checksums));
+        let sha256 = sha256.ok_or_else(|| failed(format!("{checksum_url} has no SHA-256 for {url}")))?;
+        let path = self.directory.join(&sha256);
+        if has_digest(&path, &sha256) {
+            return Ok((path, sha256));
+        }
+        let mut fetch = || {
+            let mut command = curl(url);
+            command.args(["--continue-at", "-", "--output"]).arg(&path);
+            transfer(&mut command, &format!("Downloading {name} {version}"), &path, console)
+        };
+        if path.exists() {
+            let before = size(&path);
+            match fetch() {
+                Ok(()) if has_digest(&path, &sha256) => return Ok((path, sha256)),
+                Err(why) if size(&path) > before => return Err(unavailable(url, why)),
+                // The server cannot resume, or the first part is damaged.
+                _ => fs::remove_file(&path).map_err(|error| self.failure(&error))?,
+            }
+        }
+        fetch().map_err(|why| unavailable(url, why))?;
+        if has_digest(&path, &sha256) {
+            return Ok((path, sha256));
+        }
+        fs::remove_file(&path).map_err(|error| self.failure(&error))?;
+        let message = format!("{url} does not match its checksum in {checksum_url}");
+        Err(Failure::new(Exit::Invalid, message).with_next("check the mirror, and any proxy on the way to it"))
+    }
+}
+
+fn unusable(directory: &Path, error: &io::Error) -> Failure {
+    failed(format!("cannot use the cache in {}: {error}", directory.display()))
+        .with_next("choose another directory with --cache-dir")
+}
+
+fn curl(url: &str) -> Command {
+    let mut command = Command::new("curl");
+    command.args(["--silent", "--show-error", "--fail", "--location", "--globoff", "--netrc-optional", "--retry", "3"]);
+    // A stalled transfer counts as a timeout, which curl retries.
+    command.args(["--connect-timeout", "30", "--speed-limit", "1", "--speed-time", "60"]);
+    if url.starts_with("https:") {
+        command.args(["--proto-redir", "=https"]);
+    }
+    command.args(["--url", url]);
+    command
+}
+
+/// Runs a command and returns its standard output. The error is the last line of its standard error.
+pub(super) fn output(command: &mut Command) -> Result<Vec<u8>, String> {
+    let program = command.get_program().display().to_string();
+    let output = command.stdin(Stdio::null()).output().map_err(|error| match error.kind() {
+        ErrorKind::NotFound => format!("{program} is not installed"),
+        _ => format!("cannot run {program}: {error}"),
+    })?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    // kubeadm ends each error with advice on stack traces.
+    let last = errors.lines().rfind(|line| !line.trim().is_empty() && !line.starts_with("To see the stack trace"));
+    // skopeo logs `time="…" level=fatal msg="…"`.
+    let unquoted = |line: &str| Some(line.split_once(" msg=\"")?.1.strip_suffix('"')?.replace("\\\"", "\""));
+    let message = last.map(|line| plain(&unquoted(line).unwrap_or_else(|| line.to_owned())));
+    Err(message.unwrap_or_else(|| format!("{program} ended with {}", output.status)))
+}
+
+/// Runs a command like [`output`], and shows the size of `target`, which it writes.
+pub(super) fn transfer(command: &mut Command, what: &str, target: &Path, console: &mut Console) -> Result<(), String> {
+    let bar = console.progress_bar();
+    if bar.is_hidden() {
+        console.info(what);
+    }
+    let (running, ended) = mpsc::channel::<()>();
+    let shown = &bar;
+    let outcome = std::thread::scope(|scope| {
+        scope.spawn(move || {
+            while ended.recv_timeout(PROGRESS_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                shown.set_message(format!("{what}: {}", HumanBytes(size(target))));
+            }
+        });
+        let outcome = output(command);
+        drop(running);
+        outcome
+    });
+    bar.finish_and_clear();
+    outcome.map(drop)
+}
+
+/// Returns the size in bytes of a file, or of the files in a directory.
+fn size(path: &Path) -> u64 {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| size(&entry.path())).sum(),
+        Err(_) => fs::metadata(path).map_or(0, |metadata| metadata.len()),
+    }
+}

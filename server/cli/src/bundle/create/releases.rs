@@ -1,0 +1,95 @@
+//! The locations of upstream's release files and of their checksums.
+
+use clap::ValueEnum as _;
+use muster_cluster::{artifact, release::parse_version};
+
+use super::{Architecture, Args, failed};
+use crate::exit::Failure;
+
+/// The default containerd, from the long-term support series.
+pub(super) const CONTAINERD_VERSION: &str = "2.3.4";
+/// The default runc.
+pub(super) const RUNC_VERSION: &str = "1.4.3";
+/// The default CNI plugins.
+pub(super) const CNI_PLUGINS_VERSION: &str = "1.9.1";
+
+/// A file that an upstream project has released.
+pub(super) struct Release {
+    /// The file's name in the bundle.
+    pub(super) name: &'static str,
+    /// The project's version, with a `v` prefix.
+    pub(super) version: String,
+    pub(super) url: String,
+    pub(super) checksum_url: String,
+}
+
+impl Release {
+    /// Returns the files of a bundle other than its images, in archive order.
+    pub(super) fn all(args: &Args) -> Vec<Self> {
+        let Args { containerd_version: containerd, runc_version: runc, cni_plugins_version: cni, .. } = args;
+        let crictl = &args.crictl_version.clone().unwrap_or_else(|| format!("1.{}.0", args.kubernetes.minor()));
+        let arch = args.arch.go_name();
+        let github = |name, project: &str, version: &str, file: &str, checksums: &str| {
+            let base = format!("{}/{project}/releases/download/v{version}", args.github_mirror);
+            let (url, checksum_url) = (format!("{base}/{file}"), format!("{base}/{checksums}"));
+            Self { name, version: format!("v{version}"), url, checksum_url }
+        };
+        let mut all = Vec::from(["kubeadm", "kubelet", "kubectl"].map(|name| Self::kubernetes(name, args.arch, args)));
+        let file = format!("crictl-v{crictl}-linux-{arch}.tar.gz");
+        all.push(github(artifact::CRICTL, "kubernetes-sigs/cri-tools", crictl, &file, &format!("{file}.sha256")));
+        // The dynamically linked release needs a newer glibc than some supported distributions have.
+        let file = format!("containerd-static-{containerd}-linux-{arch}.tar.gz");
+        all.push(github(
+            artifact::CONTAINERD,
+            "containerd/containerd",
+            containerd,
+            &file,
+            &format!("{file}.sha256sum"),
+        ));
+        all.push(github(artifact::RUNC, "opencontainers/runc", runc, &format!("runc.{arch}"), "runc.sha256sum"));
+        let file = format!("cni-plugins-linux-{arch}-v{cni}.tgz");
+        all.push(github(artifact::CNI_PLUGINS, "containernetworking/plugins", cni, &file, &format!("{file}.sha256")));
+        all
+    }
+
+    /// Returns the kubeadm that runs on this computer, whose architecture may differ from the bundle's.
+    pub(super) fn kubeadm_for_this_host(args: &Args) -> Result<Self, Failure> {
+        let own = std::env::consts::ARCH;
+        let unsupported = |_| failed(format!("cannot run kubeadm on {own}: create the bundle on x86_64 or aarch64"));
+        Ok(Self::kubernetes("kubeadm", Architecture::from_str(own, false).map_err(unsupported)?, args))
+    }
+
+    fn kubernetes(name: &'static str, arch: Architecture, args: &Args) -> Self {
+        let version = args.kubernetes.to_string();
+        let url = format!("{}/release/{version}/bin/linux/{}/{name}", args.kubernetes_mirror, arch.go_name());
+        Self { name, version, checksum_url: format!("{url}.sha256"), url }
+    }
+
+    /// Returns the release's SHA-256 from its checksum file, which holds either only a digest, or the
+    /// output of `sha256sum`, possibly within a PGP message.
+    pub(super) fn checksum_in(&self, text: &str) -> Option<String> {
+        let is_own = |name: &str| name.trim_start_matches('*').rsplit('/').next() == self.url.rsplit('/').next();
+        let mut digests = text.lines().filter_map(|line| {
+            let mut words = line.split_whitespace();
+            let digest = words.next()?.to_ascii_lowercase();
+            words.next().is_none_or(is_own).then_some(digest)
+        });
+        digests.find(|digest| artifact::is_sha256(digest))
+    }
+}
+
+/// Parses a version option, and removes its `v` prefix.
+pub(super) fn version(text: &str) -> Result<String, String> {
+    parse_version(text).map(|version| version.to_string()).ok_or_else(|| "write it like 1.2.3".to_owned())
+}
+
+/// Parses the URL of a mirror, and removes trailing slashes.
+pub(super) fn base_url(text: &str) -> Result<String, String> {
+    match text.split_once("://") {
+        Some(("http" | "https", rest)) if rest.split('/').next().is_some_and(|host| host.contains('@')) => {
+            Err("other users can read command lines: put credentials in ~/.netrc, or run skopeo login".to_owned())
+        }
+        Some(("http" | "https", rest)) if !rest.is_empty() => Ok(text.trim_end_matches('/').to_owned()),
+        _ => Err("write it like https://mirror.example.org/path".to_owned()),
+    }
+}

@@ -1,0 +1,68 @@
+//! Serves the kernel and initramfs of uploaded OS images, and boots them by name.
+
+use std::collections::BTreeSet;
+
+use axum::extract::{Extension, Path, Request, State};
+use axum::response::Response;
+use http::StatusCode;
+use muster_cluster::artifact::{ArtifactKind, INITRAMFS, KERNEL};
+
+use super::{BootPages, error_response, normalize_arch, serve_file};
+use crate::artifacts;
+use crate::config::{Boot, BootProfile};
+use crate::context::Server;
+use crate::web::connection::Download;
+
+/// The kernel arguments that precede `[boot] args`. They show the boot on the screen and on a BMC's
+/// serial console.
+const DEFAULT_ARGS: &str = "console=tty0 console=ttyS0,115200";
+
+/// Returns what `/boot/ipxe/NAME` boots, or `/boot/ipxe` if `name` is `None`. The server's settings take
+/// precedence over an uploaded OS image. Without a name, that is the only image, or the only one that
+/// pools install.
+pub(super) fn profile(server: &Server, settings: &Boot, name: Option<&str>) -> Option<BootProfile> {
+    let configured = settings.profile(name);
+    if configured.as_ref().is_some_and(|profile| !profile.kernel.is_empty()) {
+        return configured;
+    }
+    let mut images: BTreeSet<String> = server.store.read(|state| {
+        let all = state.artifacts.iter().map(|stored| &stored.artifact);
+        let selected = all.filter(|it| it.kind == ArtifactKind::OsImage && name.is_none_or(|name| it.name == name));
+        let mut names: BTreeSet<String> = selected.map(|image| image.name.clone()).collect();
+        if names.len() > 1 {
+            let pools = || state.clusters.values().flat_map(|cluster| &cluster.spec.pools);
+            names.retain(|name| pools().any(|pool| pool.install.os_image == *name));
+        }
+        names
+    });
+    let Some(image) = images.pop_first().filter(|_| images.is_empty()) else { return configured };
+    // iPXE resolves these against the script's URL, which the machine is known to reach.
+    let [kernel, initrd] = [KERNEL, INITRAMFS].map(|file| format!("/boot/images/{image}/${{buildarch}}/{file}"));
+    Some(BootProfile { kernel, initrd, args: format!("{DEFAULT_ARGS} {}", settings.args) })
+}
+
+/// Serves the kernel or the initramfs of an OS image. The disk image is only for approved nodes.
+pub(super) async fn file(
+    State(pages): State<BootPages>,
+    Extension(download): Extension<Download>,
+    Path((image, architecture, name)): Path<(String, String, String)>,
+    request: Request,
+) -> Response {
+    let found = pages.0.get().filter(|_| [KERNEL, INITRAMFS].contains(&name.as_str())).and_then(|server| {
+        let file = server.store.read(|state| {
+            state.artifact(ArtifactKind::OsImage, &image, &normalize_arch(&architecture))?.file(&name).cloned()
+        });
+        Some((server, file?))
+    });
+    let Some((server, file)) = found else {
+        let why = "no OS image has this kernel or initramfs; `muster os-image list` shows names and architectures";
+        return error_response(StatusCode::NOT_FOUND, why);
+    };
+    match artifacts::verified_path(server, &file.sha256).await {
+        Ok(path) => {
+            download.mark_started_with_size(file.size);
+            serve_file(&path, request).await
+        }
+        Err(error) => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
+    }
+}

@@ -1,0 +1,114 @@
+//! State machine commands for the jobs that precede a join.
+
+use muster_cluster::claim;
+use serde::{Deserialize, Serialize};
+
+use super::{Need, digest};
+use crate::{
+    NodeId, Reason, Refusal, State,
+    message::{Message, msg},
+    record::{Job, JobInput, Node, Task},
+    state::Context,
+};
+
+/// Gives a node the install job that is due, and withdraws one that it no longer needs. The node's
+/// preflight report is evaluated again afterwards.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdvanceInstall {
+    /// The node.
+    pub node: NodeId,
+}
+
+impl AdvanceInstall {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let node = state.node(&self.node)?;
+        if !state.is_install_due(node, context.now_ms) {
+            return Ok(());
+        }
+        let next = match state.install_need(node) {
+            Some(Need::Job(kind, argument)) => {
+                Some((kind, node.failed_install_job(&argument).map_or(0, |job| job.failures), argument))
+            }
+            Some(Need::Reboot | Need::Blocked(_)) | None => None,
+        };
+        let Some(node) = state.nodes.get_mut(&self.node) else { return Ok(()) };
+        if node.steps.is_empty() {
+            (node.preflight_passed, node.preflight_judged) = (false, 0);
+        }
+        node.jobs.retain(|job| !(job.kind.is_install() && job.is_open()));
+        if let Some((kind, failures, argument)) = next {
+            // Retries would otherwise displace the records of other jobs.
+            node.jobs.retain(|job| job.kind != kind);
+            node.install.argument = Some(digest(&[&argument]));
+            let input = JobInput::Task(Box::new(Task::Install(argument)));
+            state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
+        }
+        state.refresh_node(&self.node);
+        Ok(())
+    }
+}
+
+/// Records or cancels a user's consent that `install-os` destroys the data on one disk of a machine.
+///
+/// The consent covers retries. It ends when the install succeeds, the node is removed, or the pool's
+/// OS image or disk selector changes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WipeDisk {
+    /// The node.
+    pub node: NodeId,
+    /// The disk's stable ID, from the node's facts. `None` cancels the consent.
+    pub disk: Option<String>,
+    /// The revision of the facts that the user reviewed. A cancellation ignores it.
+    pub facts_revision: u64,
+}
+
+impl WipeDisk {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let node = state.node(&self.node)?;
+        if let Some(disk) = &self.disk {
+            self.check(state, node, disk)?;
+        }
+        let Some(node) = state.nodes.get_mut(&self.node).filter(|node| node.install.wipe != self.disk) else {
+            return Ok(());
+        };
+        node.end_wipe_consent();
+        node.install.wipe.clone_from(&self.disk);
+        match &self.disk {
+            Some(disk) => state.node_event(true, Reason::JobSubmitted, msg::wipe_allowed(disk), &self.node),
+            None => state.node_event(false, Reason::JobCancelled, msg::wipe_cancelled(), &self.node),
+        }
+        state.refresh_node(&self.node);
+        Ok(())
+    }
+
+    fn check(&self, state: &State, node: &Node, disk: &str) -> Result<(), Refusal> {
+        node.check_unlocked()?;
+        let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
+        let Some(place) = node.placement().filter(|_| node.has_verified_key()) else {
+            return wrong(msg::node_not_approved());
+        };
+        if let Some(why) = state.unknown_members(node).or_else(|| state.etcd_guard(node)) {
+            return Err(Refusal::Etcd(why));
+        }
+        match state.pending_install(node) {
+            None => wrong(msg::wipe_of_member()),
+            Some((_, install)) if install.os_image.is_empty() => wrong(msg::wipe_without_os_image(&place.pool)),
+            Some(_) if !node.facts.runs_from_memory => wrong(msg::wipe_needs_network_boot()),
+            Some(_) if node.install.os_boot_id.is_some() => wrong(msg::wipe_after_install(&place.name)),
+            Some(_) if disk.is_empty() || !node.facts.disks.iter().any(|own| own.id == disk) => {
+                Err(Refusal::invalid("disk", msg::disk_unknown(&claim::word(disk), &place.name)))
+            }
+            Some(_) if node.facts_revision != self.facts_revision => {
+                Err(Refusal::FactsChanged { what: msg::disks_of_machine() })
+            }
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Describes the consent or its cancellation on `node` for the audit log.
+    pub(crate) fn describe(&self, node: &Message) -> Message {
+        self.disk.as_ref().map_or_else(|| msg::wipe_cancellation(node), |disk| msg::disk_of_node(disk, node))
+    }
+}

@@ -1,0 +1,250 @@
+#!/bin/bash
+# bundle.sh [ha] [SECTION…]: forms a cluster of 1.33.4 from a bundle, on plain Debian machines that reach no registry. Requires root.
+#
+# The machines first wait for the bundle. The cluster has one worker, and one control plane or, with `ha`, three.
+#
+#   create               `bundle create` resumes, repairs its cache, and refuses a wrong checksum and a missing image
+#   damaged              a damaged bundle is refused, and nothing changes
+#   garbage-collection   under disk pressure the kubelet deletes an unused image, but none of the bundle's
+#   power-cut            the worker returns after a power cut
+#   upgrade              a second bundle upgrades the cluster to 1.34.3, and containerd to its next major version
+#   behind               a worker that has 1.33.4 installed joins at the cluster's version; needs `upgrade`
+#   runtime-config       an unusable containerd configuration stops the installation until the pool allows its replacement
+#   packages             a plain machine joins with `software: packages`
+set -euo pipefail
+PLANE_COUNT=1 TO=1.34.3
+[ "${1:-}" != ha ] || { PLANE_COUNT=3; shift; }
+SECTIONS=(create damaged garbage-collection power-cut upgrade behind runtime-config packages)
+# shellcheck source=tests/lab/sections.sh
+. "$(dirname "$0")/sections.sh"
+! is_selected behind || is_selected upgrade || { echo "error: the section behind needs the section upgrade" >&2; exit 2; }
+K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
+# shellcheck source=tests/lab/lab.sh
+. "$(dirname "$0")/lab.sh"
+# shellcheck source=tests/lab/upgrade/parts.sh
+. "$HERE/upgrade/parts.sh"
+# shellcheck source=tests/lab/upgrade/steps.sh
+. "$HERE/upgrade/steps.sh"
+# shellcheck source=tests/lab/bundle-helpers.sh
+. "$HERE/bundle-helpers.sh"
+"$HERE/prepare.sh" --mirror "${KUBERNETES#v}"
+
+mapfile -t PLANES < <(seq -f n%g "$PLANE_COUNT")
+WORKERS=(n4) SOURCE=() BUNDLE=$WORK/bundle.tar
+# An image that no Pod uses until a test starts one, named by tag and digest.
+SPARE=$(image etcd | sed 's/:.*/:3.5.26-0/')@$(<"$K8S_LAB/../registry/docker/registry/v2/repositories/etcd/_manifests/tags/3.5.26-0/current/link")
+
+first_bundle() { create_bundle "${KUBERNETES#v}" "$1" -f "$WORK/cluster.yaml" --image "$SPARE" "${@:2}"; } # FILE [ARGUMENT…]
+plain_machines() { PLAIN=1 machines "$@"; }
+# Prints the software and configuration that a machine has, or "none".
+software() { # NODE
+  node exec "$1" sh -c 'find /usr/bin /usr/sbin /usr/local /opt /etc -name "kube*" -o -name "containerd*" -o -name runc -o -name cni | grep . || echo none' | xargs
+}
+images() { node exec "$1" ctr -n k8s.io images list --quiet | grep -v ^sha256: | sort | xargs; } # NODE
+has_image() { if [[ " $(images "$1") " == *" $2 "* ]]; then echo yes; else echo no; fi; } # NODE IMAGE
+node_info() { kubectl get node "$1" -o "jsonpath={.status.nodeInfo.$2}"; }                                        # NODE FIELD
+node_condition() { kubectl get node "$1" -o "jsonpath={.status.conditions[?(@.type==\"$2\")].status}"; }          # NODE TYPE
+cluster_version() { if is_selected upgrade; then echo "v$TO"; else echo "$KUBERNETES"; fi; }
+mirrored_containerd() { sed -n 's/^--containerd-version=//p' "$K8S_LAB/../${1#v}/mirror/options"; } # VERSION
+running_containerd() { node_info "$1" containerRuntimeVersion | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | sed -n 1p; } # NODE
+edit_cluster() { sed -i "$1" "$WORK/cluster.yaml"; muster cluster apply -f "$WORK/cluster.yaml" --yes >/dev/null; } # SED-SCRIPT
+
+# Runs a Pod on a Node, and checks that it succeeds.
+check_pod() { # DESCRIPTION NODE IMAGE COMMAND…
+  local name=check-$RANDOM
+  kubectl run "$name" --image "$3" --restart Never --overrides "{\"spec\":{\"nodeName\":\"$2\"}}" --command -- "${@:4}" >/dev/null
+  check_eventually 90 "$1" Succeeded kubectl get pod "$name" -o 'jsonpath={.status.phase}'
+}
+check_service_by_name() { # NODE
+  check_pod "a Pod on $1 calls a Service by its name" "$1" "$(tools_image)" \
+    curl --fail --max-time 3 --retry 20 --retry-delay 1 --retry-all-errors http://web.observer.svc.cluster.local
+}
+check_joins() { # NODE
+  check_eventually 180 "$1 is Ready" True node_condition "$1" Ready
+  check "its kubelet has the cluster's version" "$(node_info "$1" kubeletVersion)" "$(cluster_version)"
+  check_service_by_name "$1"
+}
+
+test_create() {
+  local cache=$WORK/cache kubelet binaries=release/$KUBERNETES/bin/linux/amd64
+  kubelet=$cache/$(<"$K8S_LAB/mirror/$binaries/kubelet.sha256")
+  cp -as "$K8S_LAB/mirror" "$WORK/mirror"
+  rm "$WORK/mirror/$binaries/kubelet"
+  # Only a resumed download gets the right file from this mirror.
+  { printf wrong; tail -c +6 "$K8S_LAB/bin/kubelet"; } >"$WORK/mirror/$binaries/kubelet"
+  CACHE=$cache MIRROR=$WORK/mirror check_fails "a file that does not match its checksum is refused" first_bundle "$WORK/again.tar"
+  check_output 'kubelet does not match its checksum'
+  head -c 1000 "$K8S_LAB/bin/kubelet" >"$kubelet"
+  CACHE=$cache MIRROR=$WORK/mirror check_fails "an image that does not exist is refused" first_bundle "$WORK/again.tar" --image registry.example.org/absent:1
+  check_output 'cannot add the image registry.example.org/absent:1'
+  check "the partial download was resumed" "$(cmp "$kubelet" "$K8S_LAB/bin/kubelet" && echo yes)" yes
+  check "no file is left" "$(find "$WORK" -maxdepth 1 \( -name again.tar -o -name '.muster*' \))" ""
+  CACHE=$cache first_bundle "$WORK/again.tar" >/dev/null
+  rm "$WORK/again.tar"
+  find "$cache" -type f -size +1M -exec sh -c 'printf damage | dd of="$0" conv=notrunc status=none' {} \;
+  CACHE=$cache check_succeeds "a damaged cache is repaired" first_bundle "$WORK/again.tar"
+  check "equal inputs yield an identical bundle" "$(cmp "$BUNDLE" "$WORK/again.tar" && echo yes)" yes
+  check_output "^SHA-256: $(openssl sha256 -r "$BUNDLE" | cut -d' ' -f1)\$"
+  rm -r "$cache" "$WORK"/{mirror,again.tar}
+}
+
+test_damaged() {
+  local name offset=$(($(stat -c %s "$BUNDLE") - 100000))
+  overwrite() { dd of="$BUNDLE" bs=1 seek="$offset" conv=notrunc status=none; }
+  dd if="$BUNDLE" of="$WORK/original" bs=1 skip="$offset" count=6 status=none
+  printf damage | overwrite
+  check_fails "a bundle with damage in its last file is refused" muster bundle upload "$BUNDLE"
+  check_output 'control-plane-images\.tar'
+  overwrite <"$WORK/original"
+  head -c 100M "$BUNDLE" >"$WORK/truncated.tar"
+  check_fails "a truncated bundle is refused" muster bundle upload "$WORK/truncated.tar"
+  rm "$WORK/truncated.tar"
+  check "no bundle is listed" "$(muster bundle list -o json | jq '.items | length')" 0
+  for name in "${PLANES[@]}" n4; do check "$name is unchanged" "$(software "$name")" none; done
+}
+
+test_garbage-collection() {
+  local unused=registry.example.org/unused:1 before
+  # The pins must outlast a restart of containerd.
+  node exec n4 systemctl restart containerd
+  before=$(images n4)
+  "$HERE/prepare/images/pack.py" "$WORK/unused.tar" "$unused" "/unused=$K8S_LAB/../debian/usr/bin/busybox"
+  import_image n4 "$WORK/unused.tar"
+  check "n4 has an image that is not from the bundle" "$(has_image n4 "$unused")" yes
+  # The kubelet deletes all unused images when less than 10% of the disk is free.
+  # shellcheck disable=SC2016 # for the machine's shell
+  node exec n4 sh -c 'fallocate --length $(($(df --output=avail -k / | tail -n 1) - 500000))KiB /filler'
+  check_eventually 90 "the kubelet deletes that image" no has_image n4 "$unused"
+  # The kubelet evicts Pods only after it has deleted all the images that it can.
+  retry 60 node exec n4 sh -c 'journalctl --unit kubelet | grep -q "must evict pod"'
+  check "the bundle's images remain" "$(images n4)" "$before"
+  # A restart ends the DiskPressure condition 5 minutes sooner.
+  node exec n4 sh -c 'rm /filler && systemctl restart kubelet'
+  check_eventually 60 "the disk pressure ends" False node_condition n4 DiskPressure
+  check_pod "a Pod starts from an image that was unused, named by tag and digest" n4 "$SPARE" etcd --version
+}
+
+test_power-cut() {
+  node off n4
+  node on n4
+  check_eventually 120 "the kubelet of n4 reports again" "$(boot_id n4)" node_info n4 bootID
+  check_service_by_name n4
+}
+
+test_upgrade() {
+  local name
+  check_fails "an upgrade is refused without its bundle" upgrade --dry-run
+  check_output 'muster bundle'
+  create_bundle "$TO" "$WORK/next.tar" -f "$WORK/cluster.yaml"
+  muster bundle upload "$WORK/next.tar"
+  rm "$WORK/next.tar"
+  begin; until_done 15
+  sed -i "s/version: v[0-9.]*/version: v$TO/" "$WORK/cluster.yaml"
+  verify_upgraded ''
+  for name in "${PLANES[@]}" n4; do
+    check_eventually 30 "$name runs the second bundle's containerd" "$(mirrored_containerd "$TO")" running_containerd "$name"
+  done
+  check_service_by_name n4
+}
+
+test_behind() {
+  machine n5
+  # The machine's own containerd configuration names this image, which the second bundle does not have.
+  import_image n5 "$K8S_LAB/images/pause.tar"
+  check "n5 has the older kubelet" "$(node exec n5 kubelet --version)" "Kubernetes $KUBERNETES"
+  agent n5
+  check_joins n5
+  check "it keeps its own containerd" "$(running_containerd n5)" "$(mirrored_containerd "$KUBERNETES")"
+  check "its usable containerd configuration is kept" "$(node exec n5 cat /etc/containerd/config.toml)" "$(<"$K8S_LAB/root/etc/containerd/config.toml")"
+}
+
+test_runtime-config() {
+  local config='disabled_plugins = ["cri"]'
+  plain_machines n6
+  node exec n6 install -D -m 644 /dev/stdin /etc/containerd/config.toml <<<"$config"
+  agent n6
+  check_eventually 120 "the installation stops, and names the setting" yes describe_matches n6 replaceRuntimeConfig
+  check "the configuration is unchanged" "$(node exec n6 cat /etc/containerd/config.toml)" "$config"
+  check "nothing is installed" "$(software n6)" /etc/containerd
+  edit_cluster 's/replaceRuntimeConfig: false/replaceRuntimeConfig: true/'
+  check_joins n6
+  check "a copy of the old configuration is kept" "$(count '^/etc/containerd/config.toml.' node exec n6 grep -rlF "$config" /etc/containerd)" 1
+}
+
+# Builds the distribution's repository, and one of Kubernetes with upstream's dependencies.
+build_repositories() ( # VERSION
+  local lab=$K8S_LAB/.. tree=$WORK/tree
+  # shellcheck source=tests/lab/prepare/debian.sh
+  . "$HERE/prepare/debian.sh"
+  package() { # NAME
+    mkdir -p "$tree/DEBIAN"
+    [ -e "$tree/DEBIAN/control" ] ||
+      printf 'Package: %s\nVersion: 1.0.0-1.1\nArchitecture: amd64\nMaintainer: Muster lab\nDescription: %s\n' "$1" "$1" >"$tree/DEBIAN/control"
+    chmod -R go=rX "$tree"
+    dpkg-deb -Znone --root-owner-group --build "$tree" .
+    rm -r "$tree"
+  }
+  download_from_debian "$WORK/repository/debian" "$RELEASE" containerd runc iptables lib{xtables12,ip4tc2,ip6tc2} curl libcurl4t64
+  cd "$WORK/repository/debian"
+  dpkg-scanpackages . >Packages
+  mkdir "$WORK/kubernetes"
+  cd "$WORK/kubernetes"
+  cp "$lab/$1"/apt/kube{adm,ctl}_*.deb .
+  dpkg-deb --raw-extract "$lab/$1"/apt/kubelet_*.deb "$tree"
+  echo 'Depends: iptables, kubernetes-cni' >>"$tree/DEBIAN/control"
+  package kubelet
+  install -D -t "$tree/opt/cni/bin" "$lab"/debian/usr/lib/cni/{bridge,host-local,loopback,portmap}
+  package kubernetes-cni
+  install -D -t "$tree/usr/bin" "$HERE/prepare/crictl"
+  package cri-tools
+  dpkg-scanpackages . >Packages
+)
+test_packages() {
+  local version; version=$(cluster_version)
+  build_repositories "${version#v}" >"$WORK/repositories.log" 2>&1
+  sign_repository "$WORK/kubernetes" "${version#v}"
+  edit_cluster "s|^    version:.*|&\n    packageRepository: $REPOSITORY|"
+  in_lab iptables --insert INPUT --source 192.0.2.17 --jump ACCEPT
+  plain_machines n7
+  node exec n7 sh -c 'echo "deb [trusted=yes] http://192.0.2.1:8000/debian /" >/etc/apt/sources.list'
+  agent n7
+  check_joins n7
+  check "it has the Kubernetes packages, and holds them" "$(count "^hi +kube(adm|let|ctl) +${version#v}-1.1 " node exec n7 dpkg --list)" 3
+  check "it has the distribution's runtime" "$(count '^[hi]i +(containerd|runc) ' node exec n7 dpkg --list)" 2
+}
+
+section "plain machines wait for the bundle"
+plain_machines "${PLANES[@]}" n4
+in_lab iptables --append INPUT --protocol tcp --dport 443 --jump REJECT
+ENDPOINT=192.0.2.11
+[ "$PLANE_COUNT" = 1 ] || { ENDPOINT=192.0.2.1; start_balancer; }
+! is_selected packages || serve_repository
+serve
+sed "s/ENDPOINT/$ENDPOINT/; s/COUNT/$PLANE_COUNT/; s/CONTROL_PLANES/$(listed "${PLANES[@]}")/" "$HERE/bundle.yaml" >"$WORK/given.yaml"
+apply "$WORK/given.yaml" "${PLANES[@]}" n4 n5 n6 n7
+agents "${PLANES[@]}" n4
+first_bundle "$BUNDLE"
+for NAME in "${PLANES[@]}" n4; do
+  check_eventually 60 "$NAME says how to upload the bundle" yes describe_matches "$NAME" 'muster bundle upload'
+  check "$NAME has no Kubernetes or container runtime" "$(software "$NAME")" none
+done
+AFTER_FORMING=("${SECTIONS[@]:2}") SECTIONS=("${SECTIONS[@]:0:2}")
+run_sections true
+
+section "the cluster forms from the bundle"
+muster bundle upload "$BUNDLE"
+rm "$BUNDLE"
+muster wait cluster/lab --for "control-planes=$PLANE_COUNT,workers=1" --timeout 8m 2>&1 | tail -n 1
+wait_for_observer
+check "n4 runs the bundle's containerd" "$(running_containerd n4)" "$(mirrored_containerd "$KUBERNETES")"
+check "the worker has no control plane images" "$(has_image n4 "$(image kube-apiserver)")" no
+check "no preflight report from before the installation counted" "$(count PreflightFailed muster events)" 0
+check_service_by_name n4
+check_fails "the registry is unreachable" node exec n4 ctr images pull "$(image pause)"
+check_output 'connection refused'
+
+SECTIONS=("${AFTER_FORMING[@]}")
+run_sections true
+WORKER_COUNT=1
+for NAME in behind runtime-config packages; do ! is_selected $NAME || WORKER_COUNT=$((WORKER_COUNT + 1)); done
+verify_cluster "$PLANE_COUNT" "$WORKER_COUNT" "$(cluster_version)"

@@ -1,0 +1,31 @@
+# A cluster whose machines get all their software from Muster. bundle.sh fills the control planes in.
+apiVersion: muster/v1
+kind: Cluster
+metadata: { name: lab }
+spec:
+  kubernetes:
+    version: v1.33.4
+    endpoint: "ENDPOINT:6443"
+  admission: bound
+  manifests: [network-plugin.yaml]
+  pools:
+    - name: cp
+      role: control-plane
+      count: COUNT
+      install: { software: bundle }
+      nodes: [CONTROL_PLANES]
+    - name: worker
+      role: worker
+      install: { software: bundle }
+      nodes: [{ name: n4, address: 192.0.2.14 }, { name: n5, address: 192.0.2.15 }]
+    - name: configured
+      role: worker
+      install: { software: bundle, replaceRuntimeConfig: false }
+      nodes: [{ name: n6, address: 192.0.2.16 }]
+    - name: packages
+      role: worker
+      install: { software: packages }
+      nodes: [{ name: n7, address: 192.0.2.17 }]
+  kubeadm:
+    # By default, garbage collection spares images for 2 minutes.
+    kubelet: { imageMinimumGCAge: 1s }
