@@ -89,8 +89,9 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     for pair in exclusive.windows(2) {
         ensure!(time(pair[0], "finished")? <= time(pair[1], "created")?, "{pair:?}");
     }
-    let snapshots = fleet.json(&["cluster", "snapshot", "list", "prod"])?;
-    ensure!(snapshots["items"].as_array().is_some_and(|all| all.len() == 1), "{snapshots}");
+    // The snapshot that follows a rollout may or may not have been taken yet.
+    let snapshots = items(&fleet, &["cluster", "snapshot", "list", "prod"])?;
+    ensure!(snapshots.iter().filter(|it| it["kubernetesVersion"] != TO).count() == 1, "{snapshots:?}");
     Ok(())
 }
 
