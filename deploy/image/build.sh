@@ -114,7 +114,7 @@ pack_initramfs() {
   rm "$root/init"
 }
 
-# Lays out the ESP as `bootctl install` and `kernel-install` do, so that Debian's kernel packages maintain it from then on.
+# Populates the ESP as `bootctl install` and `kernel-install` do, so that Debian's kernel packages maintain it from then on.
 fill_esp() { # DIRECTORY
   local loader=$root/usr/lib/systemd/boot/efi/systemd-bootx64.efi
   [ ! -e "$loader.signed" ] || loader+=.signed

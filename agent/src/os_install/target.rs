@@ -75,7 +75,7 @@ impl Target {
         signatures.dedup();
         Ok(match mark {
             Some(Mark { written_by: Some(job) }) if has_first_sector => Contents::Finished(job),
-            // The mark can survive when somebody formats the disk afterwards.
+            // The mark can survive a later format of the disk.
             Some(_) if !has_first_sector && signatures.iter().all(|it| it.trim() == "gpt") => Contents::Unfinished,
             _ if !signatures.is_empty() => Contents::Data(format!("signatures: {}", signatures.join(", "))),
             _ if self.has_zero_edges().map_err(cannot(&action))? => Contents::Empty,

@@ -99,7 +99,7 @@ static COMPONENTS: [Component; 4] = [
 pub(super) enum Runtime {
     /// containerd, which the agent has installed or will install from this source.
     Managed(SoftwareSource),
-    /// containerd, which somebody else has installed. The agent may only configure it.
+    /// containerd, which the agent did not install. The agent may only configure it.
     Containerd,
     /// Another runtime, such as CRI-O, which the agent does not change.
     Other,

@@ -1,4 +1,4 @@
-//! Generates containerd's configuration, and checks a configuration that somebody else wrote.
+//! Generates containerd's configuration, and checks an unmanaged one.
 
 use muster_cluster::release::minor;
 use serde_json::Value;

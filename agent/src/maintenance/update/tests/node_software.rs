@@ -30,7 +30,7 @@ fn mk_stock_machine() -> Arc<Scripted> {
     Arc::new(Scripted(Mutex::new(world)))
 }
 
-/// Adds a running containerd that somebody else installed.
+/// Adds a running, unmanaged containerd.
 fn add_containerd(host: &Scripted, config: &str) {
     let mut world = host.world();
     world.write("/usr/bin/containerd", "theirs");
