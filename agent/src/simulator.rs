@@ -29,7 +29,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use muster_cluster::configuration::NodeConfiguration;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
@@ -97,7 +96,7 @@ impl Default for Options {
 pub struct Simulator {
     options: Arc<Options>,
     /// The configuration that the machine has applied, if any.
-    applied: Arc<Mutex<Option<NodeConfiguration>>>,
+    applied: Arc<Mutex<Option<configuration::Applied>>>,
 }
 
 impl From<Simulator> for Executor {

@@ -19,6 +19,7 @@ use crate::kubeadm::control_plane::API;
 use crate::kubeadm::{Kubeadm, Scrubber};
 use crate::maintenance::update::certificates::configured_sans;
 use crate::maintenance::update::checkpoint::read;
+use crate::maintenance::update::encryption::fingerprints;
 use crate::maintenance::update::kubeconfigs;
 use crate::maintenance::update::render::{ConfigMaps, Renderer};
 use crate::maintenance::update::transaction::{TRANSACTION, Transaction};
@@ -93,6 +94,7 @@ impl Kubeadm {
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();
+        report.encryption_keys = fingerprints(host);
         if let Ok(_files) = self.drift.files.try_lock() {
             self.drift.record(Box::pin(self.detect_drift()).await);
         }

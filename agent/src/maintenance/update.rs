@@ -15,7 +15,7 @@ mod check;
 pub(crate) mod checkpoint;
 mod control_plane;
 pub(crate) mod download_limit;
-mod encryption;
+pub(crate) mod encryption;
 mod etcd;
 mod health;
 mod images;

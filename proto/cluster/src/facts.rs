@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::certificates::{CertificateKind, CertificateValidity};
 use crate::configuration::difference::Difference;
+use crate::configuration::encryption::{Encryption, KeyFingerprint};
 use crate::install::disk::Disk;
 use crate::{Selector, claim, is_default};
 use Identifies::{As, Host, No};
@@ -168,6 +169,9 @@ fields! {
         drift_error: String = ("", No),
         /// Control plane only: whether the API server runs with `--encryption-provider-config`.
         has_encryption_config: bool = ("", No),
+        /// Control plane only: the keys in the API server's encryption configuration. Empty if it has
+        /// none, or if the file is invalid.
+        encryption_keys: Vec<KeyFingerprint> = ("", No),
         /// Control plane only: the state of each virtual IP that the node is configured for.
         virtual_ips: Vec<crate::virtual_ip::Status> = ("Virtual IP", As("mac")),
         /// The space-separated names of the faults injected into a simulated cluster, such as
@@ -283,6 +287,14 @@ impl Preflight {
     #[must_use]
     pub fn finding(&self, check: &str) -> Option<&Finding> {
         self.findings.iter().find(|finding| finding.check == check)
+    }
+
+    /// Returns the encryption configuration of the node's API server, without its secrets. Returns
+    /// `None` if it is unknown.
+    #[must_use]
+    pub fn encryption(&self) -> Option<Encryption> {
+        let is_known = !self.has_encryption_config || !self.encryption_keys.is_empty();
+        Encryption::from_fingerprints(&self.encryption_keys).filter(|_| is_known)
     }
 
     /// Returns the certificates of the given kind.

@@ -15,6 +15,22 @@ pub struct DiskSelector {
     #[prost(string, tag = "4")]
     pub serial: ::prost::alloc::string::String,
 }
+/// Identifies an encryption key and the resources that it applies to. Does not contain the secret.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EncryptionKey {
+    /// The resources that match the wildcard `resource`, but are configured separately.
+    #[prost(string, repeated, tag = "1")]
+    pub except: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The name of the key or KMS provider. Empty for `identity`.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// One of `aescbc`, `aesgcm`, `secretbox`, `kms:v1`, `kms:v2` or `identity`.
+    #[prost(string, tag = "3")]
+    pub provider: ::prost::alloc::string::String,
+    /// The resources, as named in the configuration: for example `secrets` or `*.*`.
+    #[prost(string, tag = "4")]
+    pub resource: ::prost::alloc::string::String,
+}
 /// The settings that drift correction enforces on one machine.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MachineSettings {
@@ -270,6 +286,10 @@ pub struct UpdateTarget {
     /// One of: bundle, packages.
     #[prost(string, optional, tag = "15")]
     pub software: ::core::option::Option<::prost::alloc::string::String>,
+    /// The encryption keys that the job may remove from the API server, because a scan of etcd has
+    /// just found no object that needs them.
+    #[prost(message, repeated, tag = "16")]
+    pub cleared_keys: ::prost::alloc::vec::Vec<EncryptionKey>,
 }
 /// The desired VRRP configuration of one virtual IP on one control plane node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -142,6 +142,148 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
         deserializer.deserialize_struct("muster.job.v1.DiskSelector", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for EncryptionKey {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.job.v1.EncryptionKey", len)?;
+        if true {
+            struct_ser.serialize_field("except", &self.except)?;
+        }
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("provider", &self.provider)?;
+        }
+        if true {
+            struct_ser.serialize_field("resource", &self.resource)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for EncryptionKey {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "except",
+            "name",
+            "provider",
+            "resource",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Except,
+            Name,
+            Provider,
+            Resource,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "except" => Ok(GeneratedField::Except),
+                            "name" => Ok(GeneratedField::Name),
+                            "provider" => Ok(GeneratedField::Provider),
+                            "resource" => Ok(GeneratedField::Resource),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = EncryptionKey;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.job.v1.EncryptionKey")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<EncryptionKey, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut except__ = None;
+                let mut name__ = None;
+                let mut provider__ = None;
+                let mut resource__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Except => {
+                            if except__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("except"));
+                            }
+                            except__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Provider => {
+                            if provider__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("provider"));
+                            }
+                            provider__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Resource => {
+                            if resource__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("resource"));
+                            }
+                            resource__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(EncryptionKey {
+                    except: except__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    provider: provider__.unwrap_or_default(),
+                    resource: resource__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.job.v1.EncryptionKey", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for MachineSettings {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1721,6 +1863,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -1769,6 +1914,9 @@ impl serde::Serialize for UpdateTarget {
         if let Some(v) = self.software.as_ref() {
             struct_ser.serialize_field("software", v)?;
         }
+        if true {
+            struct_ser.serialize_field("cleared_keys", &self.cleared_keys)?;
+        }
         struct_ser.end()
     }
 }
@@ -1794,6 +1942,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "image_repository",
             "replace_runtime_config",
             "software",
+            "cleared_keys",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1813,6 +1962,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             ImageRepository,
             ReplaceRuntimeConfig,
             Software,
+            ClearedKeys,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1849,6 +1999,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "image_repository" => Ok(GeneratedField::ImageRepository),
                             "replace_runtime_config" => Ok(GeneratedField::ReplaceRuntimeConfig),
                             "software" => Ok(GeneratedField::Software),
+                            "cleared_keys" => Ok(GeneratedField::ClearedKeys),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1883,6 +2034,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut image_repository__ = None;
                 let mut replace_runtime_config__ = None;
                 let mut software__ = None;
+                let mut cleared_keys__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -1977,6 +2129,12 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             software__ = map_.next_value()?;
                         }
+                        GeneratedField::ClearedKeys => {
+                            if cleared_keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cleared_keys"));
+                            }
+                            cleared_keys__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -1995,6 +2153,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     image_repository: image_repository__.unwrap_or_default(),
                     replace_runtime_config: replace_runtime_config__.unwrap_or_default(),
                     software: software__,
+                    cleared_keys: cleared_keys__.unwrap_or_default(),
                 })
             }
         }

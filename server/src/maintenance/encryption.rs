@@ -7,7 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::configuration::{
     Settings,
-    encryption::{Encryption, FLAG, Key},
+    encryption::{Encryption, FLAG, Key, KeyFingerprint},
+};
+use muster_state::{
+    State,
+    command::KeyCheck,
+    record::{Cluster, Node},
 };
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -45,7 +50,13 @@ impl Source {
         let Some(path) = muster_kubeadm::api_server_file(&settings.cluster, FLAG) else { return Ok(Self::Disabled) };
         let Some(content) = contents.get(&path) else { return Ok(Self::Unmanaged(path)) };
         match parse(content) {
-            Ok(encryption) => Ok(Self::Managed(path, encryption)),
+            Ok(encryption) if KeyFingerprint::fit_in_report(&encryption.fingerprints()) => {
+                Ok(Self::Managed(path, encryption))
+            }
+            Ok(_) => Err(format!(
+                "{path} is too large for agents to report: use at most 63 keys, with names below 256 bytes, and \
+                 wildcards instead of long lists of resources"
+            )),
             Err(problem) => Err(format!("{path} is not a valid encryption configuration: {problem}")),
         }
     }
@@ -105,6 +116,40 @@ pub(crate) fn plan(
             })
         }
     }
+}
+
+/// Returns the [`encryption_keys`](muster_state::record::Generation::encryption_keys) of a generation
+/// with these settings and files. `stored` are the cluster's other generations.
+pub(crate) fn fingerprints(
+    generation: (&Settings, &Contents),
+    stored: &[(&Settings, &Contents)],
+) -> Option<Vec<KeyFingerprint>> {
+    match Source::of(generation).ok()? {
+        Source::Managed(_, encryption) => Some(encryption.fingerprints()),
+        Source::Disabled => stored.iter().any(|it| matches!(Source::of(*it), Ok(Source::Managed(..)))).then(Vec::new),
+        Source::Unmanaged(_) => None,
+    }
+}
+
+/// Compares the keys that the running rollout gives to `node` with those that the control planes
+/// report. The keys of a [`KeyCheck::Cleared`] still need a scan of etcd.
+pub(crate) fn check_update(state: &State, cluster: &Cluster, node: &Node) -> KeyCheck {
+    let reported = |node: &Node| node.preflight.as_ref()?.encryption();
+    let next = cluster.rolling_generation().and_then(|it| Encryption::from_fingerprints(it.encryption_keys.as_ref()?));
+    // Without cleared keys, the agent refuses every removal.
+    let Some((own, next)) = reported(node).zip(next) else { return KeyCheck::Cleared(Vec::new()) };
+    for other in state.control_planes(&cluster.id).filter(|it| it.has_joined() && !it.has_left()) {
+        let Some(running) = reported(other) else {
+            return KeyCheck::Unknown(format!("{} has no valid encryption configuration", other.label()));
+        };
+        if let Err(why) = removed_keys(std::slice::from_ref(&running), &next) {
+            return KeyCheck::Refused(why);
+        } else if let Some(key) = next.unreadable_writers(&running).first() {
+            let name = other.label();
+            return KeyCheck::Refused(format!("{name} cannot decrypt with {key}: apply the cluster file again"));
+        }
+    }
+    KeyCheck::Cleared(own.removed_in(&next))
 }
 
 /// Returns the encryption configurations that the API servers are known to use. If `may_take_over`

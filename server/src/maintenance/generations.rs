@@ -126,7 +126,8 @@ pub(crate) fn next(
         if keeps_endpoint {
             settings = settings.with_endpoint_of(&cluster.configuration.published.settings);
         }
-        Ok(Generation { number, settings, files, started: false })
+        let encryption_keys = encryption::fingerprints((&settings, contents), &running);
+        Ok(Generation { number, settings, files, encryption_keys, started: false })
     };
     let passes = first.map(|contents| (contents, needs_certificates)).into_iter().chain([(contents, false)]);
     let generations = passes.zip(desired.number + 1..).map(generation);

@@ -15,6 +15,7 @@ use kube::Client;
 use muster_state::{
     ClusterId,
     command::{RecordDrain, RecordSurvey},
+    maintenance::MaintenancePlan,
 };
 use tokio::time::{sleep, timeout};
 
@@ -36,10 +37,11 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
         let started_ms = store.now_ms();
         let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;
-            let plan = state.plan_maintenance(cluster, started_ms)?.plan;
-            Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey))
+            let MaintenancePlan { nodes, plan, .. } = state.plan_maintenance(cluster, started_ms)?;
+            let key_check = plan.key_check.map(|at| nodes[at].id.clone());
+            Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey, key_check))
         });
-        let Some((round, surveys)) = due else {
+        let Some((round, surveys, key_check)) = due else {
             etcd = Observer::new(server, id);
             let _ = timeout(IDLE_INTERVAL, watch.changed()).await;
             sleep(BUSY_INTERVAL).await;
@@ -53,6 +55,9 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             let started_ms = store.now_ms();
             let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|error| error.to_string());
             store.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
+        }
+        if let Some(node) = key_check {
+            Box::pin(encryption::check_update(server, id, node)).await?;
         }
         sleep(BUSY_INTERVAL).await;
     }

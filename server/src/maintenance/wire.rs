@@ -216,6 +216,10 @@ impl WaitFormatter<'_> {
             },
             Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
+            Wait::KeyCheck(at) => self.through_link(&format!(
+                "checking that the new encryption keys of {} keep all data readable",
+                maintenance_plan.nodes[at].label()
+            )),
             Wait::Snapshot => {
                 match state.snapshot_taker(cluster).err().unwrap_or(&cluster.snapshots.problem.to_string()) {
                     "" => "taking an etcd snapshot".to_owned(),

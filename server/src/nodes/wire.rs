@@ -115,7 +115,8 @@ fn device_key(state: &State, node: &Node) -> String {
 /// Returns the node's preflight report, with an added warning if another node has the same machine
 /// id.
 fn preflight(state: &State, node: &Node) -> Option<Preflight> {
-    let mut report = node.preflight.clone()?;
+    // A viewer could test guesses of a weak key against its fingerprint.
+    let mut report = Preflight { encryption_keys: Vec::new(), ..node.preflight.clone()? };
     if node.phase == Phase::Installing {
         // The findings describe the machine before its installation, such as a missing kubeadm.
         report.findings.clear();

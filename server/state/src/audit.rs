@@ -152,6 +152,7 @@ impl Action {
             | Command::RecordPublication(_)
             | Command::RecordConfigMapDrift(_)
             | Command::RecordSurvey(_)
+            | Command::RecordKeyCheck(_)
             | Command::BeginSnapshot(_)
             | Command::RecordSnapshot(_)
             | Command::RecordSnapshotCopies(_)

@@ -233,6 +233,7 @@ commands! {
     RecordPublication: Changes -> (),
     RecordConfigMapDrift: Changes -> (),
     RecordSurvey: Changes -> (),
+    RecordKeyCheck: Changes -> (),
     ReleaseClusterCertificate: Changes -> (),
     DeleteCluster: Spares -> (),
     RenewCaCertificates: Changes -> (),
@@ -339,6 +340,7 @@ pub use crate::maintenance::commands::advance_maintenance::AdvanceMaintenance;
 pub use crate::maintenance::commands::check_update::CheckUpdate;
 pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;
 pub use crate::maintenance::commands::maintain_nodes::NodeAction;
+pub use crate::maintenance::commands::record_key_check::{KeyCheck, RecordKeyCheck};
 pub use crate::maintenance::commands::start_rollout::StartRollout;
 pub use crate::nodes::commands::LockNode;
 pub use crate::nodes::commands::ObserveNodes;

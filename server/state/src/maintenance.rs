@@ -221,6 +221,7 @@ impl State {
             || now_ms.saturating_sub(record.survey_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
         plan.round = plan.round && is_round_due && may_ask;
         plan.survey = plan.survey && is_survey_due && may_ask;
+        plan.key_check = plan.key_check.filter(|_| may_ask);
         Some(MaintenancePlan { nodes, view, plan })
     }
 

@@ -6,6 +6,7 @@ mod endpoint;
 mod gates;
 mod health;
 mod histories;
+pub(crate) mod keys;
 mod reboots;
 mod removal;
 mod update_checks;

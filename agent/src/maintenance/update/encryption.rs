@@ -1,7 +1,7 @@
 //! Prevents changes to the API server's encryption configuration that make stored data unreadable.
 //! `--overwrite-drift` does not bypass these checks.
 
-use muster_cluster::configuration::encryption::{Encryption, FLAG, Key};
+use muster_cluster::configuration::encryption::{Encryption, FLAG, Key, KeyFingerprint};
 
 use super::transaction::{Change, Content, read_content};
 use super::{checkpoint, failed};
@@ -48,38 +48,42 @@ fn flag(manifest: &str) -> Option<String> {
     manifest::flag(&parse(manifest), FLAG).map(str::to_owned)
 }
 
+/// Returns the keys of this node's API server, without their secrets. Returns none if its
+/// encryption configuration is invalid.
+pub(crate) fn fingerprints(host: &dyn Host) -> Vec<KeyFingerprint> {
+    load(find(|path| read_content(host, path)).as_ref()).map(|it| it.fingerprints()).unwrap_or_default()
+}
+
+/// The encryption keys that a change may remove.
+#[derive(Clone, Copy)]
+pub(super) enum Removable<'a> {
+    /// The keys that the job lists as cleared.
+    Cleared(&'a [Key]),
+    /// All keys, if Muster delivered them according to this baseline. This is only for a change that
+    /// is not applied: the server scans etcd later, immediately before the update.
+    Delivered(&'a Baseline),
+}
+
 /// Fails if `change` could leave the API server unable to decrypt stored data, either now or after
 /// `change` is rolled back.
-///
-/// Pass the node's baseline as `checked` if the Muster server has verified that no stored data
-/// needs the keys that `change` removes. Removing keys is then allowed, provided that the current
-/// encryption configuration and its API server flag match that baseline.
-pub(super) fn check(host: &dyn Host, change: &Change, checked: Option<&Baseline>) -> Result<(), JobResult> {
+pub(super) fn check(host: &dyn Host, change: &Change, removable: Removable<'_>) -> Result<(), JobResult> {
     let (live, next) = (find(|path| read_content(host, path)), find(|path| change.read(host, path)));
     if live == next {
         return Ok(());
     }
     let refuse = |why: String| failed(Cause::InvalidConfiguration, why);
     let (old, new) = (load(live.as_ref()).map_err(refuse)?, load(next.as_ref()).map_err(refuse)?);
-    let is_checked = checked.zip(live.as_ref()).is_some_and(|(baseline, live)| {
+    let is_delivered = |baseline: &Baseline| {
         let expected = baseline.rendered.get(&API.manifest()).and_then(|manifest| flag(manifest));
-        baseline.is_unchanged(host, &live.path) && expected == flag(&checkpoint::read(host, &API.manifest()))
-    });
-    let (removed, unreadable) = (old.removed_in(&new), new.unreadable_writers(&old));
-    if !removed.is_empty() && !is_checked {
-        return Err(refuse(format!(
-            "after this change, the API server could no longer read data that is stored with {}: keep \
-             --{FLAG} and these providers in the cluster file",
-            describe(&removed)
-        )));
-    } else if !unreadable.is_empty() {
-        return Err(refuse(format!(
-            "the API server would store data with {}, which its current configuration lacks, so a rollback could not \
-             read that data: first apply a file that lists it after the current provider",
-            describe(&unreadable)
-        )));
-    }
-    Ok(())
+        live.as_ref().is_some_and(|live| baseline.is_unchanged(host, &live.path))
+            && expected == flag(&checkpoint::read(host, &API.manifest()))
+    };
+    let cleared = match removable {
+        Removable::Cleared(keys) => keys.to_vec(),
+        Removable::Delivered(baseline) if is_delivered(baseline) => old.removed_in(&new),
+        Removable::Delivered(_) => Vec::new(),
+    };
+    old.check_change(&new, &cleared).map_err(refuse)
 }
 
 /// Fails if `kubeadm upgrade` may drop the API server's `--encryption-provider-config` flag. Used

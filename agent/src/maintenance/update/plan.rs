@@ -9,13 +9,14 @@ use muster_cluster::configuration::{CHANGE_PATH, ConfigurationChange, DEFAULT_PA
 
 use super::binaries::{KUBEADM, KUBELET};
 use super::checkpoint::{self, KUBELET_FLAGS};
+use super::encryption::Removable;
 use super::render::{self, ConfigMaps, Patches, Rendered};
 use super::transaction::{Change, read_content};
 use super::{Upgrade, encryption, etcd, failed, kubelet_flags, map_failure_message};
 use crate::configuration::baseline::{Baseline, DeliveredFile};
 use crate::configuration::manifest::{self, document, is_within, parse};
 use crate::configuration::{self, Scope, managed_files};
-use crate::instruction::PayloadFile;
+use crate::instruction::{JobKind, PayloadFile};
 use crate::kubeadm::Cause;
 use crate::kubeadm::change_detection::KUBELET_CONFIG;
 use crate::kubeadm::control_plane::{ETCD, PODS};
@@ -72,7 +73,7 @@ impl Upgrade<'_> {
         let mut change = Change::new(scope, self.baseline(maps, !self.target.overwrite_drift).await?);
         let dropped = self.add_rendered(&mut change, scope, rendered);
         self.check_local_changes(&dropped)?;
-        encryption::check(self.host, &change, None)?;
+        encryption::check(self.host, &change, Removable::Cleared(&[]))?;
         self.check_volumes(&change)?;
         Ok(Some(change))
     }
@@ -134,7 +135,11 @@ impl Upgrade<'_> {
         self.add_restarts_for_files(&mut change, scope, &rendered, &patches);
         dropped.extend(self.add_rendered(&mut change, scope, rendered));
         self.check_local_changes(&dropped)?;
-        encryption::check(self.host, &change, Some(&baseline))?;
+        let removable = match self.job.kind {
+            JobKind::PrepareUpdate => Removable::Delivered(&baseline),
+            _ => Removable::Cleared(&self.target.cleared_keys),
+        };
+        encryption::check(self.host, &change, removable)?;
         self.check_volumes(&change)?;
         if scope == Scope::Kubelet {
             self.add_kubelet_flags(&mut change, &applied.kubelet, &input.node.kubelet).await?;

@@ -3,6 +3,7 @@
 //! Each resource has an ordered list of keys. The API server writes with the first key and reads
 //! with all of them. The `identity` provider, which does not encrypt, also counts as a key.
 
+mod fingerprint;
 mod parse;
 mod stored;
 #[cfg(test)]
@@ -13,8 +14,11 @@ use std::{
     fmt,
 };
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+pub use fingerprint::KeyFingerprint;
 pub use stored::StoredResource;
 
 /// The API server flag that names the configuration file.
@@ -22,6 +26,8 @@ pub const FLAG: &str = "encryption-provider-config";
 const API_VERSION: &str = "apiserver.config.k8s.io/v1";
 const KIND: &str = "EncryptionConfiguration";
 const IDENTITY: &str = "identity";
+/// The maximum number of keys that one error message names.
+const NAMED_KEYS_MAX: usize = 5;
 
 /// The encryption configuration of an API server. The default value encrypts nothing.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -40,14 +46,16 @@ struct Provider {
     /// See [`Key::provider`].
     kind: &'static str,
     name: String,
-    /// The key in base64. Empty for KMS and `identity`.
-    secret: String,
-    /// The entry for a `providers` list.
+    /// See [`KeyFingerprint::fingerprint`].
+    fingerprint: String,
+    /// The entry for a `providers` list. Null if only the fingerprint is known.
     config: Value,
 }
 
 /// Identifies an encryption key and the resources that it applies to. Does not contain the secret.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+#[schemars(rename = "EncryptionKey")]
 pub struct Key {
     /// The resources, as named in the configuration: for example `secrets` or `*.*`.
     pub resource: String,
@@ -78,6 +86,31 @@ impl Encryption {
     #[must_use]
     pub fn new_writers(&self, previous: &Self) -> Vec<Key> {
         self.select_keys(previous, |at, key, others| at == 0 && !key.is_among(others.iter().take(1)))
+    }
+
+    /// Checks that an API server may change from this configuration to `next`, and back again if it
+    /// does not start. `cleared` lists the keys that no stored object needs.
+    ///
+    /// # Errors
+    /// Returns the problem and its fix if the change could make stored objects unreadable.
+    pub fn check_change(&self, next: &Self, cleared: &[Key]) -> Result<(), String> {
+        let describe = |keys: &[Key]| Vec::from_iter(keys.iter().take(NAMED_KEYS_MAX).map(Key::to_string)).join(", ");
+        let (mut removed, unreadable) = (self.removed_in(next), next.unreadable_writers(self));
+        removed.retain(|key| !cleared.contains(key));
+        if !removed.is_empty() {
+            return Err(format!(
+                "after this change, the API server could no longer read data that is stored with {}: keep \
+                 --{FLAG} and these providers in the cluster file",
+                describe(&removed)
+            ));
+        } else if !unreadable.is_empty() {
+            return Err(format!(
+                "the API server would store data with {}, which its current configuration lacks, so a rollback could \
+                 not read that data: first apply a file that lists it after the current provider",
+                describe(&unreadable)
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the intermediate `EncryptionConfiguration` for a key change. It has this
@@ -196,12 +229,13 @@ impl fmt::Display for Pattern {
 
 impl Provider {
     fn identity() -> Self {
-        Self { kind: IDENTITY, name: String::new(), secret: String::new(), config: json!({ "identity": {} }) }
+        Self { kind: IDENTITY, name: String::new(), fingerprint: String::new(), config: json!({ "identity": {} }) }
     }
 
     /// Checks whether one of `keys` can decrypt what this key encrypts.
     fn is_among<'a>(&self, keys: impl IntoIterator<Item = &'a Self>) -> bool {
-        keys.into_iter().any(|key| key.kind == self.kind && key.name == self.name && key.secret == self.secret)
+        keys.into_iter()
+            .any(|key| key.kind == self.kind && key.name == self.name && key.fingerprint == self.fingerprint)
     }
 }
 

@@ -6,6 +6,7 @@ use super::{Dropped, Finding};
 use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 use crate::configuration::difference::Difference;
+use crate::configuration::encryption::KeyFingerprint;
 use crate::install::disk::Disk;
 
 /// A label and a value for display. The value is untrusted, so callers must escape control and
@@ -211,6 +212,21 @@ impl Value for Difference {
 
     fn cut(&mut self, _: usize) {
         self.enforce_limits();
+    }
+}
+
+impl Value for KeyFingerprint {
+    fn display_rows(&self) -> Vec<String> {
+        self.name.display_rows()
+    }
+
+    fn texts(&self) -> Vec<&str> {
+        vec![self.resources.as_str(), &self.provider, &self.name, &self.fingerprint]
+    }
+
+    fn cut(&mut self, list_max: usize) {
+        self.resources = clip_to(&self.resources, TEXT_MAX);
+        [&mut self.provider, &mut self.name, &mut self.fingerprint].into_iter().for_each(|text| text.cut(list_max));
     }
 }
 

@@ -4,6 +4,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::configuration::encryption::Key;
 use crate::drift::Addon;
 use crate::enums::SoftwareSource;
 use crate::release::repository::PackageRepository;
@@ -50,6 +51,9 @@ pub struct Target {
     /// The repository of the Kubernetes images, for the runtime's sandbox image. Empty selects
     /// kubeadm's default.
     pub image_repository: String,
+    /// The encryption keys that the job may remove from the API server, because a scan of etcd has
+    /// just found no object that needs them.
+    pub cleared_keys: Vec<Key>,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not

@@ -1,7 +1,5 @@
 //! Scans etcd to prove that no stored object needs an encryption key that is about to be removed.
 //! The Kubernetes API cannot prove this: it does not tell which key an object is encrypted with.
-//!
-//! The Kubernetes API cannot prove this: it does not tell which key an object was written with.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -12,10 +10,18 @@ use muster_cluster::{
         encryption::{Key, StoredResource},
     },
 };
-use muster_state::record::Cluster;
+use muster_state::{
+    ClusterId, NodeId,
+    command::{KeyCheck, RecordKeyCheck},
+    record::Cluster,
+};
 use tokio::time::timeout;
 
-use crate::{context::Server, kubernetes::etcd::Observer};
+use crate::{
+    context::Server,
+    kubernetes::{error::LinkError, etcd::Observer},
+    maintenance::encryption,
+};
 
 /// The time limit for the whole scan, during which a user's request waits.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(120);
@@ -26,19 +32,33 @@ const EXAMPLES_MAX: usize = 3;
 /// use.
 const RESOURCES_MAX: usize = 100;
 
+/// Checks the change of encryption keys that the running rollout is about to make on `node`, and
+/// records the result.
+pub(super) async fn check_update(server: &Server, id: &ClusterId, node: NodeId) -> Result<(), LinkError> {
+    let started_ms = server.store.now_ms();
+    let found = server.store.read(|state| {
+        let cluster = state.clusters.get(id)?;
+        Some((encryption::check_update(state, cluster, state.nodes.get(&node)?), Box::new(cluster.clone())))
+    });
+    let result = match found {
+        Some((KeyCheck::Cleared(removed), cluster)) => Box::pin(check_unused(server, &cluster, &removed)).await,
+        Some((result, _)) => result,
+        None => return Ok(()),
+    };
+    Ok(server.store.propose(RecordKeyCheck { cluster: id.clone(), node, started_ms, result }).await?)
+}
+
 /// Checks that no value in the cluster's etcd needs one of the `removed` keys.
-///
-/// # Errors
-/// Returns the problem and its fix if a key is still needed, or if etcd cannot be fully scanned.
-pub(crate) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[Key]) -> Result<(), String> {
-    let Some(first) = removed.first() else { return Ok(()) };
-    let unproven = |why: String| format!("cannot check whether stored objects still need {first}: {why}");
+pub(crate) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[Key]) -> KeyCheck {
+    let Some(first) = removed.first() else { return KeyCheck::Cleared(Vec::new()) };
+    let unproven =
+        |why: String| KeyCheck::Unknown(format!("cannot check whether stored objects still need {first}: {why}"));
     let api_server_flags = flags(&cluster.spec.kubeadm.cluster["apiServer"]["extraArgs"]);
     let values_of = |name: &str| -> Vec<&str> {
         api_server_flags.iter().filter(|flag| flag.name == name).map(|flag| flag.value.as_str()).collect()
     };
     if cluster.spec.has_external_etcd() || values_of("etcd-servers-overrides").iter().any(|it| overrides(it, removed)) {
-        return Err(unproven("Muster has no access to an external etcd. Keep it in the configuration".to_owned()));
+        return unproven("Muster has no access to an external etcd. Keep it in the configuration".to_owned());
     }
     let prefix = directory(values_of("etcd-prefix").last().copied().unwrap_or("/registry"));
     let mut usage = Usage::new(removed);
@@ -47,11 +67,12 @@ pub(crate) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[
     let scanned = timeout(SCAN_TIMEOUT, scan).await;
     let scanned = scanned
         .unwrap_or_else(|_| Err(format!("scanning the stored objects timed out after {} s", SCAN_TIMEOUT.as_secs())));
-    scanned.map_err(|why| unproven(format!("etcd: {why}. Try again, or keep it in the configuration")))?;
-    if !usage.has_objects {
-        return Err(unproven(format!("etcd has no objects under {prefix}. Check the API server's --etcd-prefix")));
+    if let Err(why) = scanned {
+        return unproven(format!("etcd: {why}. Try again, or keep it in the configuration"));
+    } else if !usage.has_objects {
+        return unproven(format!("etcd has no objects under {prefix}. Check the API server's --etcd-prefix"));
     }
-    usage.verdict()
+    usage.verdict().map_or_else(KeyCheck::Refused, |()| KeyCheck::Cleared(removed.to_vec()))
 }
 
 /// Returns the API server's `--etcd-prefix` with a leading and a trailing slash.
@@ -126,7 +147,7 @@ impl Objects {
         let resources: Vec<&str> = self.resources.iter().map(String::as_str).collect();
         format!(
             "{} stored {need} {key}, such as {}: run `kubectl get {} --all-namespaces -o json | kubectl replace -f \
-             -`, and apply the file again",
+             -` first",
             self.count,
             self.examples.join(", "),
             resources.join(",")
@@ -156,7 +177,7 @@ mod tests {
             usage.verdict().unwrap_err(),
             "5 stored objects still need the aescbc key \"a\" for secrets, such as secrets/default/s0, \
              secrets/default/s1, secrets/default/s2: run `kubectl get secrets --all-namespaces -o json | kubectl \
-             replace -f -`, and apply the file again"
+             replace -f -` first"
         );
     }
 

@@ -52,7 +52,13 @@ impl Fixture {
     fn configure(&mut self, change: impl FnOnce(&mut ClusterSpec)) {
         change(&mut self.cluster.spec);
         let settings = Settings::from_spec(&self.cluster.spec, |_| 0);
-        self.cluster.configuration.supersede(vec![Generation { number: 2, settings, files: None, started: false }]);
+        self.cluster.configuration.supersede(vec![Generation {
+            number: 2,
+            settings,
+            files: None,
+            encryption_keys: None,
+            started: false,
+        }]);
     }
 
     fn set_api_server_flag(&mut self, name: &str, value: &str) {

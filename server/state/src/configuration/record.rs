@@ -2,7 +2,7 @@
 
 use muster_cluster::{
     ClusterSpec,
-    configuration::{Settings, config_map::ConfigMapChange, difference::Difference},
+    configuration::{Settings, config_map::ConfigMapChange, difference::Difference, encryption::KeyFingerprint},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -48,6 +48,10 @@ pub struct Generation {
     /// `None` if there are no files.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub files: Option<SealedSecret>,
+    /// The keys that the API servers get: empty if this generation disables encryption. `None` if
+    /// Muster does not manage their encryption configuration.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub encryption_keys: Option<Vec<KeyFingerprint>>,
     /// Whether the rollout of this configuration generation has started, so that some nodes may
     /// already run it.
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -58,8 +62,13 @@ impl Configuration {
     /// Creates a new cluster's configuration, as generation 1. This generation does not store the
     /// contents of the managed files; the next one adds them.
     pub fn new(spec: &ClusterSpec) -> Self {
-        let published =
-            Generation { number: 1, settings: Settings::from_spec(spec, |_| 0), files: None, started: true };
+        let published = Generation {
+            number: 1,
+            settings: Settings::from_spec(spec, |_| 0),
+            files: None,
+            encryption_keys: None,
+            started: true,
+        };
         Self {
             published,
             pending: Vec::new(),

@@ -3,6 +3,7 @@
 pub(crate) mod advance_maintenance;
 pub(crate) mod check_update;
 pub(crate) mod maintain_nodes;
+pub(crate) mod record_key_check;
 pub(crate) mod start_rollout;
 
 use muster_cluster::{

@@ -48,6 +48,8 @@ messages! {
     leases_unreadable(why) = "the Leases of the controller manager and the scheduler cannot be read: {why}";
     drain_failed(why) = "the drain will be retried: {why}";
     survey_failed(why) = "checking the cluster failed: {why}";
+    key_check_failed(why) = "the check of the encryption keys will be retried: {why}";
+    key_change_refused(why) = "its encryption keys were not changed: {why}";
     maintenance_paused() = "maintenance is paused: no further machine is upgraded, rebooted or drained";
     maintenance_resumed() = "maintenance was resumed";
     no_upgrade_to_cancel() = "has no running rollout";

@@ -96,7 +96,7 @@ impl State {
         let (record, drift) = (&cluster.maintenance, &cluster.drift);
         let upgrade = record.running();
         let version = upgrade.and_then(|upgrade| VersionNumbers::of(upgrade.version()));
-        let generation = upgrade.and_then(|rollout| cluster.configuration.generation(rollout.generation()?));
+        let generation = cluster.rolling_generation();
         let expected = generation.map(|generation| Expected::new(cluster, generation));
         let machine = |node: &&Node| {
             let machine = self.machine(cluster, node, version, now_ms);
@@ -195,6 +195,7 @@ impl State {
             skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),
             needs: upgrade.map(|upgrade| node.needs(upgrade, version)).unwrap_or_default(),
             upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpdateKubelet)),
+            needs_key_check: cluster.needs_key_check(node, now_ms),
             asked: own.asked.as_ref().map(|asked| Request { purpose: asked.purpose, now: asked.now }),
             wants_reboot: node.wants_reboot(pool.map(|at| &cluster.spec.pools[at]), now_ms),
             turn: turn.map(|turn| (turn.purpose, turn.step)),

@@ -163,6 +163,11 @@ impl<'a> Planner<'a> {
         if needs_lock && self.machines().any(|(_, it)| it.evicts && !it.slow) {
             return self.wait(Wait::Drains(at));
         }
+        // This comes last, so that nothing else delays the job after the check.
+        if kind == JobKind::UpdateControlPlane && machine.needs_key_check {
+            self.plan.key_check = Some(at);
+            return self.wait(Wait::KeyCheck(at));
+        }
         self.stopped.extend(needs_lock.then_some(at));
         self.pools[machine.pool].first_works |= machine.is_in_upgrade();
         self.moved[at] = true;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_cluster::release::Release;
 use muster_cluster::{
     condition::ClusterCondition,
+    configuration::encryption::Key,
     maintenance::{
         drain::DrainOptions,
         gates::{AddonProblem, DaemonPod, Lease},
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use strum::Display;
 
 use crate::record::JobKind;
-use crate::{NodeName, PauseReason, message::Message};
+use crate::{NodeId, NodeName, PauseReason, message::Message};
 
 /// The maintenance state of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -176,6 +177,21 @@ pub struct Rollout {
     pub ended_ms: u64,
     /// Whether a user cancelled the upgrade.
     pub cancelled: bool,
+    /// The permission to change the encryption keys of the next control plane, until its job uses it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub key_clearance: Option<KeyClearance>,
+}
+
+/// The proof that one control plane can change its encryption keys without making data unreadable.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KeyClearance {
+    /// The control plane.
+    pub node: NodeId,
+    /// The keys that it may remove.
+    pub keys: Vec<Key>,
+    /// When the check was recorded.
+    pub at_ms: u64,
 }
 
 impl Rollout {

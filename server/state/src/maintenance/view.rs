@@ -99,6 +99,9 @@ pub struct Machine {
     pub needs: Needs,
     /// Whether the machine's kubelet was upgraded to the Kubernetes version being rolled out.
     pub upgraded: bool,
+    /// Whether the leader must check the change of this control plane's encryption keys before its
+    /// update.
+    pub needs_key_check: bool,
     /// The drain or reboot that a user has requested, if any.
     pub asked: Option<Request>,
     /// Whether the machine needs a reboot and its pool allows automatic reboots.
@@ -230,6 +233,8 @@ pub enum Wait {
     First(usize),
     /// The etcd members are being queried, and all must respond.
     Etcd,
+    /// The leader is checking that the control plane's new encryption keys keep all data readable.
+    KeyCheck(usize),
     /// The leader is updating kubeadm's ConfigMaps and kube-proxy.
     Publication,
     /// The control planes have not all configured the virtual IP behind the new endpoint yet.
@@ -253,6 +258,8 @@ pub struct Plan {
     pub round: bool,
     /// Whether the leader must inspect the cluster and its etcd.
     pub survey: bool,
+    /// The control plane whose change of encryption keys the leader must check.
+    pub key_check: Option<usize>,
 }
 
 impl Machine {

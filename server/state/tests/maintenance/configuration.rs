@@ -14,7 +14,7 @@ pub(super) fn configured() -> Fleet {
 }
 
 /// Returns the cluster's initial spec with an API server flag.
-fn with_verbosity(level: u8) -> ClusterSpec {
+pub(super) fn with_verbosity(level: u8) -> ClusterSpec {
     let mut spec = world::spec("c1");
     spec.kubeadm.cluster = json!({ "apiServer": { "extraArgs": [{ "name": "v", "value": level.to_string() }] } });
     spec
@@ -29,11 +29,12 @@ fn with_max_pods(pool: &str, pods: u8) -> ClusterSpec {
 
 impl Fleet {
     /// Returns the command that rolls out one generation for each spec, in order.
-    fn update(&self, specs: &[ClusterSpec]) -> UpdateCluster {
+    pub(super) fn update(&self, specs: &[ClusterSpec]) -> UpdateCluster {
         let generation = |(spec, number)| Generation {
             number,
             settings: Settings::from_spec(spec, |_| 0),
             files: None,
+            encryption_keys: None,
             started: false,
         };
         let numbers = self.cluster().configuration.desired().number + 1..;

@@ -25,7 +25,8 @@ impl Fleet {
         spec.kubernetes.endpoint = to.into();
         let last = Settings::from_spec(&spec, |_| 0).with_former_endpoints(&[from.to_owned()].into());
         let first = adds_name.then(|| last.clone().with_endpoint_of(&stored.published.settings));
-        let generation = |(settings, number)| Generation { number, settings, files: None, started: false };
+        let generation =
+            |(settings, number)| Generation { number, settings, files: None, encryption_keys: None, started: false };
         let generations = first.into_iter().chain([last]).zip(stored.desired().number + 1..).map(generation).collect();
         let update = UpdateCluster::new("c1".into(), self.cluster().revision, spec);
         self.world.done(UpdateCluster { generations, rollout: Some(upgrade(&[])), ..update });

@@ -1,6 +1,7 @@
 //! Tests for configuration changes, local changes and the drift report.
 
 use muster_cluster::configuration::config_map::{ConfigMapChange, Flag};
+use muster_cluster::configuration::encryption::Key;
 use muster_cluster::configuration::{
     APPLIED_PATH, CHANGE_PATH, ConfigurationChange, DEFAULT_PATCHES, NodeConfiguration, POOL_PATCH, Part,
 };
@@ -29,6 +30,7 @@ pub(super) struct Generation {
     /// The path and content of each managed file of the control plane.
     pub(super) files: Vec<(&'static str, String)>,
     pub(super) overwrite_drift: bool,
+    pub(super) cleared_keys: Vec<Key>,
 }
 
 impl Generation {
@@ -79,7 +81,8 @@ impl Generation {
         });
         let payload = Payload { files: files.collect(), ..Payload::default() };
         let (generation, overwrite_drift) = (self.number, self.overwrite_drift);
-        let target = Target { generation, overwrite_drift, control_plane: true, ..Target::default() };
+        let cleared_keys = self.cleared_keys.clone();
+        let target = Target { generation, overwrite_drift, cleared_keys, control_plane: true, ..Target::default() };
         Box::pin(execute_with(host, kind, &target, payload)).await
     }
 }
@@ -273,10 +276,35 @@ async fn encryption_key_must_be_added_for_decryption_before_the_api_server_may_e
     let (host, _) = mk_adopted();
     let failure = Generation::with_keys(1, &["a", "identity"]).run(&host, UpdateControlPlane).await.unwrap_err();
     assert!(failure.message.contains("would store data") && !failure.message.contains("AAAA"), "{failure:?}");
-    for (number, providers) in [(2, &["identity", "a"][..]), (3, &["a", "identity"][..]), (4, &["a"][..])] {
+    for (number, providers) in [(2, &["identity", "a"][..]), (3, &["a", "identity"][..])] {
         Generation::with_keys(number, providers).run(&host, UpdateControlPlane).await.unwrap();
     }
-    assert!(report(&host).await.has_encryption_config);
+    let keys = report(&host).await.encryption_keys;
+    assert_eq!(Vec::from_iter(keys.iter().map(|key| key.provider.as_str())), ["secretbox", "identity"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn update_removes_only_the_encryption_keys_that_its_job_lists_as_cleared() {
+    let (host, _) = mk_adopted();
+    for (number, providers) in [(1, ["identity", "a", "b"]), (2, ["b", "a", "identity"])] {
+        Generation::with_keys(number, &providers).run(&host, UpdateControlPlane).await.unwrap();
+    }
+    let key = |provider: &str, name: &str| Key {
+        resource: "secrets".to_owned(),
+        provider: provider.to_owned(),
+        name: name.to_owned(),
+        except: Vec::new(),
+    };
+    let mut removal = Generation::with_keys(3, &["b"]);
+    removal.run(&host, PrepareUpdate).await.unwrap();
+    for cleared in [key("identity", ""), key("secretbox", "a")] {
+        let failure = removal.run(&host, UpdateControlPlane).await.unwrap_err();
+        assert!(failure.message.contains(&cleared.to_string()), "{failure:?}");
+        assert_eq!(host.world().file(KEYS), mk_keys(&["b", "a", "identity"]));
+        removal.cleared_keys.push(cleared);
+    }
+    removal.run(&host, UpdateControlPlane).await.unwrap();
+    assert_eq!(host.world().file(KEYS), mk_keys(&["b"]));
 }
 
 #[tokio::test(start_paused = true)]

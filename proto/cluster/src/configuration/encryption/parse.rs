@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{API_VERSION, Encryption, KIND, Pattern, Provider};
+use super::{API_VERSION, Encryption, KIND, Pattern, Provider, fingerprint};
 
 /// The resources that the API server refuses to encrypt, because they have no REST API.
 const INTERNAL_RESOURCES: [&str; 3] = ["apiserveripinfo", "serviceipallocations", "servicenodeportallocations"];
@@ -91,7 +91,7 @@ fn parse_providers(list: &Value, field: &str) -> Result<Vec<Provider>, String> {
         };
         for key in parsed {
             // Stored values name their key, so a repeated name would be ambiguous.
-            if !key.secret.is_empty() && keys.iter().any(|it| it.kind == key.kind && it.name == key.name) {
+            if !key.fingerprint.is_empty() && keys.iter().any(|it| it.kind == key.kind && it.name == key.name) {
                 return Err(format!("{field}: the {} key name {:?} must be unique", key.kind, key.name));
             }
             keys.push(key);
@@ -114,7 +114,7 @@ fn parse_keys(kind: &'static str, config: &Value, field: &str) -> Result<Vec<Pro
             ));
         }
         let config = json!({ kind: { "keys": [{ "name": name, "secret": secret }] } });
-        keys.push(Provider { kind, name, secret, config });
+        keys.push(Provider { kind, name, fingerprint: fingerprint::of_secret(&secret), config });
     }
     Ok(keys)
 }
@@ -141,5 +141,5 @@ fn parse_kms(config: &Value, field: &str) -> Result<Provider, String> {
     if kind == "kms:v2" && (name.contains(':') || !config["cachesize"].is_null()) {
         return Err(format!("{field}: a KMS v2 provider cannot have a cachesize, or a colon in its name"));
     }
-    Ok(Provider { kind, name, secret: String::new(), config: json!({ "kms": config }) })
+    Ok(Provider { kind, name, fingerprint: String::new(), config: json!({ "kms": config }) })
 }

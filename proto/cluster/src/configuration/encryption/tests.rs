@@ -156,3 +156,25 @@ fn encryption_key_applies_only_to_the_etcd_paths_of_its_resources() {
         assert_eq!(key.applies_to(&StoredResource::of(path)), expected, "{resource} {path}");
     }
 }
+
+#[test]
+fn fingerprints_compare_like_the_configuration_and_contain_no_secret() {
+    let full = config(&[("secrets configmaps", "b a"), ("*.apps", "kms -"), ("*.*", "a -")]);
+    let reported = Encryption::from_fingerprints(&full.fingerprints()).unwrap();
+    assert_eq!(reported.fingerprints(), full.fingerprints());
+    assert!(!json!(full.fingerprints()).to_string().contains("aaaaaaaa"));
+    for other in [config(&[("secrets", "A b")]), config(&[("*.*", "b")]), Encryption::default()] {
+        assert_eq!(reported.removed_in(&other), full.removed_in(&other));
+        assert_eq!(other.unreadable_writers(&reported), other.unreadable_writers(&full));
+    }
+    assert!(Encryption::from_fingerprints(&vec![full.fingerprints()[0].clone(); 64]).is_none());
+}
+
+#[test]
+fn change_may_remove_only_the_cleared_keys() {
+    let (old, new) = (config(&[("secrets", "c b a")]), config(&[("secrets", "c")]));
+    let removed = old.removed_in(&new);
+    assert_eq!(old.check_change(&new, &removed), Ok(()));
+    let problem = old.check_change(&new, &removed[..1]).unwrap_err();
+    assert!(problem.contains("key \"b\"") && !problem.contains("key \"a\""), "{problem}");
+}

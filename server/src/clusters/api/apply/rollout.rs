@@ -8,7 +8,7 @@ use muster_kubeadm::rollout::effect;
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
     State,
-    command::{StartRollout, UpdateCluster},
+    command::{KeyCheck, StartRollout, UpdateCluster},
     record::{Cluster, ClusterSpec},
 };
 
@@ -73,9 +73,10 @@ pub(super) async fn plan(
         return Ok(None);
     }
     let is_running = start.is_running(&cluster);
-    let unused = match removed_keys {
-        keys if keys.is_empty() || is_preview => Ok(()),
-        keys => Box::pin(encryption::check_unused(server, &cluster, keys)).await,
+    // The rollout scans again before each removal. This scan only refuses the file early.
+    let keys_in_use = match Box::pin(encryption::check_unused(server, &cluster, removed_keys)).await {
+        KeyCheck::Cleared(_) => None,
+        KeyCheck::Refused(why) | KeyCheck::Unknown(why) => Some(why),
     };
     let mut plan = if is_preview {
         let now_ms = server.store.now_ms();
@@ -85,7 +86,7 @@ pub(super) async fn plan(
     } else {
         Box::pin(api::inspect_and_plan(server, cluster, &start)).await
     };
-    plan.blockers.extend(unused.err());
+    plan.blockers.extend(keys_in_use);
     if !dry_run && !plan.blockers.is_empty() {
         return Err(OperationError::FailedPrecondition(plan.blockers.join("; ")));
     } else if plan.unchanged && !is_running && plan.blockers.is_empty() {

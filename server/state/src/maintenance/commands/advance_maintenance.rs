@@ -173,7 +173,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
 
 /// Describes the current pass of the cluster's rollout if it switches nodes to another endpoint.
 fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
-    let generation = cluster.configuration.generation(cluster.maintenance.running()?.generation()?)?;
+    let generation = cluster.rolling_generation()?;
     let switches = cluster.configuration.switches_endpoint(generation);
     switches.then(|| msg::stage_switch_endpoint(&generation.settings.endpoint))
 }
@@ -207,11 +207,13 @@ fn end_version(state: &mut State, id: &ClusterId) {
     state.refresh_cluster(id);
 }
 
-fn open_job(state: &mut State, cluster: &ClusterId, id: &NodeId, kind: JobKind) {
+fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKind) {
     let now_ms = state.now_ms;
-    let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get(id)) else { return };
+    let (Some(cluster), Some(node)) = (state.clusters.get(cluster_id), state.nodes.get(id)) else { return };
     let mut argument =
         target(state, cluster, node, kind).map(|it| serde_json::json!(it).to_string()).unwrap_or_default();
+    let rollout = state.clusters.get_mut(cluster_id).and_then(|cluster| cluster.maintenance.running_mut());
+    rollout.into_iter().filter(|_| kind == JobKind::UpdateControlPlane).for_each(|it| it.key_clearance = None);
     let Some(node) = state.nodes.get_mut(id) else { return };
     let is_of_turn = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot);
     if let Some(turn) = node.maintenance.turn.as_mut().filter(|_| is_of_turn) {
@@ -236,7 +238,9 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
     let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane)
         && !state.control_planes(&cluster.id).any(|other| other.has_done(upgrade, kind));
     let etcd_step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
+    let clearance = cluster.key_clearance(node, state.now_ms).filter(|_| kind == JobKind::UpdateControlPlane);
     Some(Target {
+        cleared_keys: clearance.map(|it| it.keys.clone()).unwrap_or_default(),
         version: upgrade.version().to_owned(),
         generation: upgrade.generation().unwrap_or_default(),
         overwrite_drift: upgrade.options.overwrite_drift,

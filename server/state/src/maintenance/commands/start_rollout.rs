@@ -134,6 +134,7 @@ impl StartRollout {
             began_ms: now_ms,
             ended_ms: 0,
             cancelled: false,
+            key_clearance: None,
         };
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.maintenance.rollout = Some(rollout);

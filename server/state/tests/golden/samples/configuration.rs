@@ -8,13 +8,16 @@ use muster_cluster::configuration::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{Publication, RecordConfigMapDrift, RecordPublication, UpdateCluster},
+    command::{KeyCheck, Publication, RecordConfigMapDrift, RecordKeyCheck, RecordPublication, UpdateCluster},
     record::{Generation, SealedSecret},
 };
 
 use super::plain;
 use crate::{
-    maintenance::upgrade,
+    maintenance::{
+        keys::{fingerprint, key},
+        upgrade,
+    },
     world::{self, World},
 };
 
@@ -27,7 +30,7 @@ fn generation(number: u64, files: SealedSecret) -> Generation {
         files: vec![FileVersion { path: PATH.into(), mode: 0o644, pools: vec!["control".into()], revision: number }],
         ..Settings::default()
     };
-    Generation { number, settings, files: Some(files), started: false }
+    Generation { number, settings, files: Some(files), encryption_keys: Some(vec![fingerprint("one")]), started: false }
 }
 
 fn drift() -> RecordConfigMapDrift {
@@ -43,7 +46,12 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     update.spec.files.push(ManagedFile { path: PATH.into(), source, mode, pools });
     (update.generations, update.rollout) = (vec![generation(2, world::secret(11))], Some(upgrade(&[])));
     let publication = |result| plain(RecordPublication { cluster: "c1".into(), run: 7, result });
+    let key_check =
+        |result| plain(RecordKeyCheck { cluster: "c1".into(), node: "01node".into(), started_ms: 7, result });
     vec![
+        ("RecordKeyCheck", key_check(KeyCheck::Cleared(vec![key("one")]))),
+        ("RecordKeyCheck-refused", key_check(KeyCheck::Refused("in use".into()))),
+        ("RecordKeyCheck-unknown", key_check(KeyCheck::Unknown("no quorum".into()))),
         ("UpdateCluster-generations", plain(update)),
         ("RecordPublication", publication(Publication::Done)),
         ("RecordPublication-waiting", publication(Publication::Waiting("kube-proxy".into()))),
@@ -53,7 +61,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 }
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
-    vec![("RecordPublication", Reply::RecordPublication(())), ("RecordConfigMapDrift", Reply::RecordConfigMapDrift(()))]
+    vec![
+        ("RecordKeyCheck", Reply::RecordKeyCheck(())),
+        ("RecordPublication", Reply::RecordPublication(())),
+        ("RecordConfigMapDrift", Reply::RecordConfigMapDrift(())),
+    ]
 }
 
 /// Adds a superseded generation, a pending generation and an edited ConfigMap to a cluster.

@@ -1,0 +1,90 @@
+use muster_cluster::configuration::encryption::Key;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, NodeId, Refusal, State,
+    maintenance::record::KeyClearance,
+    message::msg,
+    record::{Cluster, Generation, Node},
+    state::Context,
+};
+
+/// How long a [`KeyClearance`] is valid, in milliseconds. The job normally starts within a second.
+const CLEARANCE_VALID_MS: u64 = 10_000;
+
+/// Records whether a control plane may change to the encryption keys of the running rollout. The
+/// leader checks this immediately before each control plane's update.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecordKeyCheck {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The control plane.
+    pub node: NodeId,
+    /// When the check began, in Unix milliseconds. The result is ignored if the rollout has entered
+    /// another stage since, or a control plane has restarted.
+    pub started_ms: u64,
+    /// The result.
+    pub result: KeyCheck,
+}
+
+/// The result of checking a change of encryption keys against the running cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyCheck {
+    /// The change is safe. Contains the keys that it removes, which no stored object needs.
+    Cleared(Vec<Key>),
+    /// The change would make data unreadable. Contains the problem and its fix.
+    Refused(String),
+    /// The check could not be completed. Contains the reason.
+    Unknown(String),
+}
+
+impl RecordKeyCheck {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        let Self { cluster: id, node, started_ms, result } = self;
+        let record = &state.cluster(&id)?.maintenance;
+        let is_current = record.running().is_some() && started_ms >= record.stage_ms().max(record.gate.restarted_ms);
+        if !is_current || !state.control_planes(&id).any(|own| own.id == node) {
+            return Ok(());
+        }
+        let problem = match result {
+            KeyCheck::Cleared(keys) => {
+                let clearance = Some(KeyClearance { node, keys, at_ms: context.now_ms });
+                if let Some(rollout) = state.clusters.get_mut(&id).and_then(|it| it.maintenance.running_mut()) {
+                    rollout.key_clearance = clearance;
+                }
+                None
+            }
+            KeyCheck::Refused(why) => {
+                state.fail_maintenance(&node, msg::key_change_refused(&why));
+                state.refresh_node(&node);
+                None
+            }
+            KeyCheck::Unknown(why) => Some(msg::key_check_failed(&why)),
+        };
+        state.note_attempt(&id, problem);
+        Ok(())
+    }
+}
+
+impl Cluster {
+    /// Returns the generation that the running rollout applies now, if any.
+    pub fn rolling_generation(&self) -> Option<&Generation> {
+        self.configuration.generation(self.maintenance.running()?.generation()?)
+    }
+
+    /// Returns the valid clearance of `node`, if it has one.
+    pub(crate) fn key_clearance(&self, node: &Node, now_ms: u64) -> Option<&KeyClearance> {
+        let from_ms = self.maintenance.stage_ms().max(now_ms.saturating_sub(CLEARANCE_VALID_MS));
+        self.maintenance.running()?.key_clearance.as_ref().filter(|it| it.node == node.id && it.at_ms >= from_ms)
+    }
+
+    /// Checks whether the running rollout changes the encryption keys of `node`, and has no
+    /// clearance for that.
+    pub(crate) fn needs_key_check(&self, node: &Node, now_ms: u64) -> bool {
+        let next = self.rolling_generation().and_then(|generation| generation.encryption_keys.as_ref());
+        node.is_control_plane()
+            && next.zip(node.preflight.as_ref()).is_some_and(|(next, report)| *next != report.encryption_keys)
+            && self.key_clearance(node, now_ms).is_none()
+    }
+}
