@@ -18,6 +18,7 @@ use axum::body::Body;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{Method, Request, Response};
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_cluster::maintenance::drain::CORDONED_BY;
 use muster_kubeadm::{jws, token::BootstrapToken, user_rbac};
 use muster_state::{
     ClusterId, NodeName, State,
@@ -272,10 +273,14 @@ impl Simulator {
     }
 
     fn list_nodes(&self, state: &State, cluster: &Cluster, query: &str) -> Answer {
-        if !query.contains("includeObject") {
+        if query.contains("fieldSelector") {
             // No simulated Node is cordoned by anyone but Muster.
-            let nodes = if query.contains("fieldSelector") { BTreeMap::new() } else { Self::nodes(state, cluster) };
-            return list(nodes.iter().map(|(name, is_ready)| self.node(name, *is_ready)));
+            let is_cordoned = |node: &&Node| node.maintenance.turn.as_ref().is_some_and(|turn| !turn.is_ending());
+            let object =
+                |node: &Node| json!({ "metadata": { "name": node.label(), "annotations": { CORDONED_BY: "" } } });
+            return list(state.nodes_of(&cluster.id).filter(is_cordoned).map(object));
+        } else if !query.contains("includeObject") {
+            return list(Self::nodes(state, cluster).iter().map(|(name, is_ready)| self.node(name, *is_ready)));
         }
         let row = |(name, is_ready): (String, bool)| {
             let node = state.node_named(&cluster.id, &NodeName::parse(&name).ok()?)?;

@@ -3,7 +3,7 @@
 
 VIRTUAL_IP=192.0.2.100
 
-# Forms a cluster of these control planes and the worker n4, with an encrypted Secret and a Pod.
+# Forms a cluster of these control planes and the worker n4, with an encrypted Secret and a Pod. $SPEC is a filter for `edit_spec`.
 set_up_cluster() { # CONTROL-PLANE…
   local name
   section "form the cluster"
@@ -11,7 +11,7 @@ set_up_cluster() { # CONTROL-PLANE…
   serve
   write_encryption one
   cp "$HERE/restore.yaml" "$WORK/cluster.yaml"
-  edit_spec encryption
+  edit_spec "encryption | ${SPEC:-.}"
   cp "$WORK/cluster.yaml" "$WORK/given.yaml"
   apply "$WORK/given.yaml"
   for name; do new_token "$name" cp; done
@@ -32,6 +32,26 @@ set_up_cluster() { # CONTROL-PLANE…
 container_of_pod() { node exec n4 sh -c 'ls /var/log/pods/default_stays_*/stays'; kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
 secret() { kubectl get secret "$1" -o jsonpath='{.data.word}' | base64 -d; } # NAME
 take_snapshot() { muster cluster snapshot take lab -o json | jq -r '(.items[0] // .).number'; }
+
+# Prints the ID of the machine with this host name that awaits approval. Records from a backup have that phase too, but also a name.
+pending_id() { # HOST
+  muster get nodes -o json |
+    jq -er --arg host "\"$1\"" '.items[] | select(.phase == "PendingApproval" and (.name // "") == "" and (.facts | tostring | contains($host))) | .id'
+}
+
+back_up_fleet() { rm -f "$WORK/fleet.muster"; muster backup "$WORK/fleet.muster" --key-file "$WORK/backup.key"; }
+# Replaces the server with one from `back_up_fleet`, and approves the machines again. The cluster stays paused.
+restore_fleet() { # CONTROL-PLANE… WORKER
+  local name
+  node down s1
+  server_host s1
+  muster server init --restore "$WORK/fleet.muster" --key-file "$WORK/backup.key"
+  for name; do retry 240 pending_id "$name"; done
+  muster node approve --returned --yes
+  for name in "${@:1:$#-1}"; do muster node approve "$(pending_id "$name")" --cluster lab --pool cp --name "$name" --replace --yes; done
+  check_eventually 120 "Muster observes etcd" True/QuorumAvailable condition EtcdQuorum
+  check_eventually 60 "all agents are connected" 1 count '^AgentsConnected True' conditions
+}
 
 # A write that only the lost members have applied is lost by design, so the observer stops writing before etcd loses quorum.
 pause_observer() { kill -STOP "$OBSERVER"; retry 30 kubectl create configmap "barrier-$RANDOM"; sleep 1; }

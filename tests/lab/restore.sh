@@ -23,7 +23,6 @@ SECTIONS=(refusals quorum_lost again rejoined old_members all_destroyed site_los
 
 # Boots an empty machine, whose agent then waits for approval.
 empty_machine() { machine "$1"; cp "$WORK/line-without-token" "$WORK/line-$1"; agent "$1"; retry 60 pending_id "$1"; }
-pending_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and (.facts | tostring | contains("\"" + $host + "\""))) | .id'; }
 pending_ids() { local host; for host; do pending_id "$host"; done | paste -sd,; }
 destroy() { node down "$1"; }
 rotate_key_by_hand() { # NODE

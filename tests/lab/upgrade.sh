@@ -10,13 +10,14 @@
 #   diskless    the same with a worker that has a TPM and no disk, and gets its version by a reboot into another image
 #   race        three control planes and two workers, twice: `by-hand` as the Kubernetes documentation describes, then `rollout.sh upgrade`.
 #               Muster must take at most half the time
+#   old-backup  three control planes and one worker. After the upgrade, the fleet is restored from a backup from before it
 #   refused     a cluster whose etcd is 3.4.16 must not be upgraded to 1.34
 #
 # ETCD=newer starts with an etcd that needs no separate upgrade before 1.34.
 set -euo pipefail
 VARIANT=${1:-faults} FROM=${2:-1.33.4} TO=${3:-1.34.3}
 case $VARIANT in
-faults | small | packages | repository | diskless | by-hand | refused) ;;
+faults | small | packages | repository | diskless | old-backup | by-hand | refused) ;;
 race)
   exec 3>&1
   seconds() { "$@" "$FROM" "$TO" | tee >(cat >&3) | sed -n 's/^upgraded after \([0-9]*\) s$/\1/p'; }
@@ -33,6 +34,10 @@ K8S_LAB=$(dirname "$0")/../../target/lab/$FROM
 . "$HERE/upgrade/parts.sh"
 # shellcheck source=tests/lab/upgrade/steps.sh
 . "$HERE/upgrade/steps.sh"
+# shellcheck source=tests/lab/upgrade/configuration.sh
+. "$HERE/upgrade/configuration.sh"
+# shellcheck source=tests/lab/restore-helpers.sh
+. "$HERE/restore-helpers.sh"
 
 small() {
   write_service_proxy
@@ -94,6 +99,28 @@ diskless() {
   begin; until_done 10
   verify_upgraded ''; verify_settings
   check "it has fetched nothing" "$(grep -c '^192.0.2.12 ' "$WORK/files.log")" 0
+}
+
+old-backup() {
+  local before
+  skip_etcd_step
+  default_cluster 3 1; files
+  back_up_fleet
+  begin; until_done 25
+  wait_until_ready
+  before=$(processes n{1..4})
+  section "restore the fleet"
+  restore_fleet n{1..4}
+  capture muster status
+  check_output 'muster cluster apply'
+  muster cluster resume lab
+  check_consistently 45 "nothing restarts with the old records" "$before" processes n{1..4}
+  sed -i "s/version: v$FROM/version: v$TO/" "$WORK/cluster.yaml"
+  check_succeeds "the current file is accepted" apply_file
+  check "the records have the running version" "$(cluster_field .spec.kubernetes.version)" "v$TO"
+  check_succeeds "the cluster is healthy" wait_until_healthy 120
+  check_consistently 20 "nothing restarts with the new records" "$before" processes n{1..4}
+  verify_upgraded ''
 }
 
 refused() {

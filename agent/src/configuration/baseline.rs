@@ -96,6 +96,14 @@ impl DeliveredFile {
 }
 
 impl Inputs {
+    /// Checks whether the node still has these inputs. A manifest that is missing or invalid names no
+    /// version, and is a local change rather than an upgrade.
+    fn hold(&self, host: &dyn Host) -> bool {
+        let now = Self::observe(host);
+        (now.upgraded_ms, &now.patches) == (self.upgraded_ms, &self.patches)
+            && (now.api_server_version.is_empty() || now.api_server_version == self.api_server_version)
+    }
+
     fn observe(host: &dyn Host) -> Self {
         let with_digest = |path: String| file_sha256(host, &path).map(|digest| (path, digest));
         Self {
@@ -129,7 +137,7 @@ impl Baseline {
     /// the node's version or patches. Does nothing if it has not been rendered.
     pub(crate) fn confirm(host: &dyn Host) -> io::Result<()> {
         let mut baseline = Self::load(host);
-        let is_stale = baseline.inputs.as_ref().is_some_and(|inputs| *inputs != Inputs::observe(host));
+        let is_stale = baseline.inputs.as_ref().is_some_and(|inputs| !inputs.hold(host));
         if is_stale { baseline.save_as_current(host) } else { Ok(()) }
     }
 
@@ -137,7 +145,7 @@ impl Baseline {
     /// rendered baseline always counts as current while an update is in progress, because the
     /// update writes it together with the node's files.
     pub(crate) fn is_current(&self, host: &dyn Host) -> bool {
-        self.inputs.is_some() && (Transaction::is_open(host) || self.inputs == Some(Inputs::observe(host)))
+        self.inputs.as_ref().is_some_and(|inputs| Transaction::is_open(host) || inputs.hold(host))
     }
 
     /// Returns this baseline with the expected manifests and kubelet configuration cleared, so that

@@ -117,6 +117,7 @@ impl Kubeadm {
             | JobKind::UpgradeEtcd
             | JobKind::UpdateControlPlane
             | JobKind::UpdateKubeconfigs
+            | JobKind::RepairControlPlane
             | JobKind::UpdateKubelet => Box::pin(self.upgrade(&job, reporter)).await,
         }
     }

@@ -4,6 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use muster_cluster::claim::clip_to;
+use muster_cluster::job::UndrainedReboot;
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -56,7 +57,7 @@ fn failed(cause: Cause, message: String) -> JobResult {
 /// Reboots the machine and waits for its Node to become Ready.
 ///
 /// The job's argument is the boot ID from before the reboot. When the agent resumes the job with a
-/// different boot ID, it does not reboot again.
+/// different boot ID, it does not reboot again. An [`UndrainedReboot`] may follow the boot ID.
 pub(crate) async fn reboot(
     host: &dyn Host,
     cache: &NeedsRestartingCache,
@@ -67,9 +68,15 @@ pub(crate) async fn reboot(
     if boot_id.is_empty() || job.argument.is_empty() {
         return failed(Cause::PayloadUnreadable, format!("cannot detect a reboot without {BOOT_ID}"));
     }
+    let (before, undrained) =
+        job.argument.split_once('/').map_or((job.argument.as_str(), None), |(id, mode)| (id, mode.parse().ok()));
     let work = async {
-        if boot_id == job.argument {
-            trigger_reboot(host, job, reporter).await
+        if boot_id == before {
+            trigger_reboot(host, job, reporter, undrained).await
+        } else if undrained.is_some() {
+            // The API may still be down, and waiting for it would delay other repairs.
+            let summary = format!("the machine has rebooted, and has the boot id {boot_id}");
+            JobResult::Succeeded(Observations { summary, ..Observations::default() })
         } else {
             wait_ready_after_reboot(host, cache, job, reporter, &boot_id).await
         }
@@ -109,13 +116,13 @@ async fn wait_ready_after_reboot(
 }
 
 /// Returns a temporary condition that blocks a reboot, if any.
-async fn reboot_blocker(host: &dyn Host) -> Option<(Cause, String)> {
+async fn reboot_blocker(host: &dyn Host, undrained: Option<UndrainedReboot>) -> Option<(Cause, String)> {
     // A package can request a reboot while others are still being installed.
     if LOCKS.iter().any(|lock| host.is_locked(lock)) || ZYPPER.iter().any(|name| host.is_running(name)) {
         return Some((Cause::Interrupted, "packages are being installed".to_owned()));
     }
     // If the local etcd member is not running, a reboot cannot affect quorum.
-    ETCD.process(host)?;
+    ETCD.process(host).filter(|_| undrained != Some(UndrainedReboot::Force))?;
     match host.silent_etcd_members().await {
         Ok(silent) if silent.is_empty() => None,
         Ok(silent) => Some((Cause::EtcdUnhealthy, format!("etcd on {} does not answer", silent.join(", ")))),
@@ -123,7 +130,12 @@ async fn reboot_blocker(host: &dyn Host) -> Option<(Cause, String)> {
     }
 }
 
-async fn trigger_reboot(host: &dyn Host, job: &Job, reporter: &JobReporter) -> JobResult {
+async fn trigger_reboot(
+    host: &dyn Host,
+    job: &Job,
+    reporter: &JobReporter,
+    undrained: Option<UndrainedReboot>,
+) -> JobResult {
     let arguments = vec!["is-enabled".to_owned(), "kubelet".to_owned()];
     let call = Call { program: "systemctl", arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
     if host.run(call, &mut |_| {}).await.is_ok_and(|output| output.stdout == ["disabled"]) {
@@ -131,7 +143,7 @@ async fn trigger_reboot(host: &dyn Host, job: &Job, reporter: &JobReporter) -> J
         return failed(Cause::PreflightFailed, message.to_owned());
     }
     let (started_at, mut last_reported) = (Instant::now(), String::new());
-    while let Some((cause, why)) = reboot_blocker(host).await {
+    while let Some((cause, why)) = reboot_blocker(host, undrained).await {
         if started_at.elapsed() >= WAIT_LIMIT {
             return failed(cause, format!("the machine was not rebooted: after {} s {why}", WAIT_LIMIT.as_secs()));
         }

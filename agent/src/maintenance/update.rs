@@ -29,6 +29,7 @@ mod leave;
 mod packages;
 mod plan;
 pub(crate) mod render;
+mod repair;
 mod restart;
 mod runtime;
 #[cfg(test)]
@@ -235,7 +236,9 @@ impl Upgrade<'_> {
         if self.is_upgrade() {
             self.open_stage()?;
         }
-        if self.job.kind != JobKind::PrepareUpdate && !self.is_install() {
+        if self.job.kind == JobKind::RepairControlPlane {
+            return Box::pin(self.repair()).await;
+        } else if self.job.kind != JobKind::PrepareUpdate && !self.is_install() {
             Box::pin(self.recover_runtime()).await?;
             Box::pin(self.resume_restart()).await?;
             Box::pin(self.resume_transaction()).await?;

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::{ClusterSpec, Pool, Role, is_default};
+use crate::{ClusterSpec, KubeadmFields, Pool, Role, is_default};
 use config_map::{ConfigMapChange, Flag, flags};
 use files::ManagedFile;
 
@@ -63,12 +63,12 @@ pub struct Settings {
     /// The `KubeProxyConfiguration` fields: an object or null.
     #[serde(skip_serializing_if = "is_default")]
     pub proxy: Value,
-    /// The settings of the node that ran `kubeadm init`.
+    /// The settings of control-plane nodes.
     #[serde(skip_serializing_if = "is_default")]
-    pub init: LocalSettings,
-    /// The settings of all other nodes.
+    pub control_plane: LocalSettings,
+    /// The settings of workers.
     #[serde(skip_serializing_if = "is_default")]
-    pub join: LocalSettings,
+    pub worker: LocalSettings,
     /// The `KubeletConfiguration` fields of each pool that has any, by pool name.
     #[serde(skip_serializing_if = "is_default")]
     pub pools: BTreeMap<String, Value>,
@@ -98,9 +98,9 @@ pub struct FileVersion {
     pub mode: u32,
     /// The pools that get the file. Empty means all control plane pools.
     pub pools: Vec<String>,
-    /// The configuration generation that introduced this content. A content hash is not used,
-    /// because users could check guesses of a secret file against it.
-    pub revision: u64,
+    /// The first 8 bytes of an HMAC of the content. Only the servers have the key, so that users
+    /// cannot check guesses of a secret file against it.
+    pub content_hash: u64,
 }
 
 /// The configuration of one node.
@@ -150,6 +150,22 @@ pub struct ConfigurationChange {
 }
 
 impl LocalSettings {
+    /// Returns the settings of the nodes with this role. Workers get those under `join`. Control planes
+    /// get those under both `join` and `init`, which takes precedence, whichever command they ran.
+    #[must_use]
+    pub fn for_role(fields: &KubeadmFields, role: Role) -> Self {
+        let mut settings = Self::from_fields(&fields.join);
+        if role == Role::ControlPlane {
+            let init = Self::from_fields(&fields.init);
+            settings.kubelet_flags.retain(|flag| init.kubelet_flags.iter().all(|it| it.name != flag.name));
+            settings.kubelet_flags.extend(init.kubelet_flags);
+            if !init.patches.is_empty() {
+                settings.patches = init.patches;
+            }
+        }
+        settings
+    }
+
     fn from_fields(fields: &Value) -> Self {
         let mut kubelet_flags = flags(&fields["nodeRegistration"]["kubeletExtraArgs"]);
         kubelet_flags.retain(|flag| !REGISTRATION_FLAGS.contains(&flag.name.as_str()));
@@ -173,10 +189,10 @@ impl LocalSettings {
 }
 
 impl Settings {
-    /// Extracts the settings from a valid spec. `revision` returns each file's
-    /// [`FileVersion::revision`].
+    /// Extracts the settings from a valid spec. `hash` returns each file's
+    /// [`FileVersion::content_hash`].
     #[must_use]
-    pub fn from_spec(spec: &ClusterSpec, revision: impl Fn(&ManagedFile) -> u64) -> Self {
+    pub fn from_spec(spec: &ClusterSpec, hash: impl Fn(&ManagedFile) -> u64) -> Self {
         let mut cluster = select(&spec.kubeadm.cluster, &[&CONTROL_PLANE_FIELDS[..], &DEFERRED_FIELDS].concat());
         // The location of the cluster's data is never rolled out.
         for (parent, name) in [("/etcd", "external"), ("/etcd/local", "dataDir")] {
@@ -186,7 +202,7 @@ impl Settings {
             path: file.path.clone(),
             mode: file.permissions(),
             pools: file.pools.clone(),
-            revision: revision(file),
+            content_hash: hash(file),
         };
         let mut files: Vec<FileVersion> = spec.files.iter().map(version).collect();
         files.sort_by(|one, other| one.path.cmp(&other.path));
@@ -198,18 +214,26 @@ impl Settings {
             cluster: config_map::normalize(cluster),
             kubelet: spec.kubeadm.kubelet.clone(),
             proxy: spec.kubeadm.proxy.clone(),
-            init: LocalSettings::from_fields(&spec.kubeadm.init),
-            join: LocalSettings::from_fields(&spec.kubeadm.join),
+            control_plane: LocalSettings::for_role(&spec.kubeadm, Role::ControlPlane),
+            worker: LocalSettings::for_role(&spec.kubeadm, Role::Worker),
             pools: pools.map(|pool| (pool.name.clone(), pool.kubelet.clone())).collect(),
             files,
         }
     }
 
-    /// Returns the local settings of a node in `pool`. `ran_init` selects the node that ran
-    /// `kubeadm init`.
+    /// Returns the local settings that the cluster file gives to the nodes with this role.
     #[must_use]
-    pub fn local(&self, pool: &Pool, ran_init: bool) -> LocalSettings {
-        let mut local = if ran_init { &self.init } else { &self.join }.clone();
+    pub fn of_role(&self, role: Role) -> &LocalSettings {
+        match role {
+            Role::ControlPlane => &self.control_plane,
+            Role::Worker => &self.worker,
+        }
+    }
+
+    /// Returns the local settings of a node in `pool`.
+    #[must_use]
+    pub fn local(&self, pool: &Pool) -> LocalSettings {
+        let mut local = self.of_role(pool.role).clone();
         if local.patches.is_empty() && self.pools.contains_key(&pool.name) {
             DEFAULT_PATCHES.clone_into(&mut local.patches);
         }
@@ -219,9 +243,9 @@ impl Settings {
     /// Returns the path and content of the kubeadm patch with the kubelet settings of `pool`, or
     /// `None` if the pool has none.
     #[must_use]
-    pub fn pool_patch(&self, pool: &Pool, ran_init: bool) -> Option<(String, String)> {
+    pub fn pool_patch(&self, pool: &Pool) -> Option<(String, String)> {
         let fields = self.pools.get(&pool.name)?;
-        let directory = self.local(pool, ran_init).patches;
+        let directory = self.local(pool).patches;
         Some((format!("{}/{POOL_PATCH}", directory.trim_end_matches('/')), fields.to_string()))
     }
 
@@ -229,15 +253,15 @@ impl Settings {
     #[must_use]
     pub fn is_kubelet_file(&self, file: &FileVersion, pool: &Pool) -> bool {
         let is_patch = file.path.rsplit('/').next().is_some_and(|name| name.starts_with("kubeletconfiguration"));
-        let mentions = || json!([self.kubelet, self.pools.get(&pool.name), self.init, self.join]).to_string();
+        let mentions = || json!([self.kubelet, self.pools.get(&pool.name), self.control_plane]).to_string();
         pool.role == Role::Worker || is_patch || mentions().contains(&format!("\"{}\"", file.path))
     }
 
     /// Returns the configuration of a node in `pool` at `generation`, without the node's name.
     #[must_use]
-    pub fn for_node(&self, generation: u64, pool: &Pool, ran_init: bool) -> NodeConfiguration {
-        let LocalSettings { patches, kubelet_flags } = self.local(pool, ran_init);
-        let user_patches = &if ran_init { &self.init } else { &self.join }.patches;
+    pub fn for_node(&self, generation: u64, pool: &Pool) -> NodeConfiguration {
+        let LocalSettings { patches, kubelet_flags } = self.local(pool);
+        let user_patches = &self.of_role(pool.role).patches;
         let files = self.files.iter().filter(|file| file.is_for(pool));
         let (of_kubelet, of_pods): (Vec<_>, Vec<_>) = files.partition(|file| self.is_kubelet_file(file, pool));
         let part = |fields: Value, files: &[&FileVersion]| Part {
@@ -245,7 +269,7 @@ impl Settings {
             digest: digest(json!({
                 "fields": fields,
                 "patches": user_patches,
-                "files": files.iter().map(|file| json!([file.path, file.mode, file.revision])).collect::<Value>(),
+                "files": files.iter().map(|file| json!([file.path, file.mode, file.content_hash])).collect::<Value>(),
             })),
             patches: patches.clone(),
             files: files.iter().map(|file| file.path.clone()).collect(),
@@ -253,7 +277,7 @@ impl Settings {
         };
         let fields = json!({ "cluster": self.kubelet, "pool": self.pools.get(&pool.name), "flags": kubelet_flags });
         let mut kubelet = Part { flags: kubelet_flags, ..part(fields, &of_kubelet) };
-        kubelet.files.extend(self.pool_patch(pool, ran_init).map(|(path, _)| path));
+        kubelet.files.extend(self.pool_patch(pool).map(|(path, _)| path));
         let control_plane = match pool.role {
             Role::ControlPlane => part(select(&self.cluster, &CONTROL_PLANE_FIELDS), &of_pods),
             Role::Worker => Part::default(),
@@ -287,4 +311,26 @@ fn digest(settings: Value) -> String {
         return String::new();
     }
     Sha256::digest(settings.to_string()).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_planes_get_the_settings_of_init_and_join_and_workers_only_those_of_join() {
+        let fields = |flags: Value| json!({ "nodeRegistration": { "kubeletExtraArgs": flags } });
+        let mut kubeadm = KubeadmFields {
+            init: fields(json!({ "v": "4", "system-reserved": "cpu=1", "node-ip": "::1" })),
+            join: fields(json!({ "v": "2", "max-pods": "9" })),
+            ..KubeadmFields::default()
+        };
+        kubeadm.join["patches"]["directory"] = "/p".into();
+        let describe = |role| {
+            let LocalSettings { patches, kubelet_flags } = LocalSettings::for_role(&kubeadm, role);
+            kubelet_flags.iter().fold(patches, |text, flag| format!("{text} {}={}", flag.name, flag.value))
+        };
+        assert_eq!(describe(Role::ControlPlane), "/p max-pods=9 system-reserved=cpu=1 v=4");
+        assert_eq!(describe(Role::Worker), "/p max-pods=9 v=2");
+    }
 }

@@ -81,6 +81,20 @@ pub enum JobKind {
     InstallSoftware,
     /// Writes an OS image to a disk, copies the agent and its identity there, and reboots.
     InstallOs,
+    /// Returns the components of a control plane node that are down to the files that Muster last
+    /// applied. Needs no API server.
+    RepairControlPlane,
+}
+
+/// The word that follows the boot ID and a slash in the argument of [`JobKind::Reboot`], if the cluster's API is
+/// down. The job then ends without waiting for the Node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display, EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum UndrainedReboot {
+    /// A running etcd member stops only if the other members respond.
+    KeepQuorum,
+    /// The node reboots even if etcd loses quorum.
+    Force,
 }
 
 /// The argument with which [`JobKind::LeaveControlPlane`] also removes the node's etcd member.
@@ -157,6 +171,7 @@ impl JobKind {
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
             Self::UpgradeEtcd | Self::UpdateControlPlane => (JobScope::Cluster, 45),
             Self::UpdateKubelet | Self::UpdateKubeconfigs | Self::Reboot => (JobScope::Cluster, 15),
+            Self::RepairControlPlane => (JobScope::Cluster, 15),
             // `kubeadm reset` may take 5 minutes, and is tried twice.
             Self::LeaveControlPlane | Self::Decommission => (JobScope::Cluster, 15),
             Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false, argument: None }), 5),
@@ -192,7 +207,7 @@ impl JobKind {
             Self::RenewCertificates | Self::ReconcileControlPlane | Self::UpdateKubeconfigs => {
                 Some(LockKind::ControlPlane)
             }
-            Self::LeaveControlPlane => Some(LockKind::ControlPlane),
+            Self::LeaveControlPlane | Self::RepairControlPlane => Some(LockKind::ControlPlane),
             // Workers need no lock for `UpdateKubeconfigs`, `UpdateKubelet` and `Reboot`.
             Self::UpgradeEtcd | Self::UpdateControlPlane | Self::UpdateKubelet | Self::Reboot => {
                 Some(LockKind::ControlPlane)

@@ -290,6 +290,10 @@ pub struct UpdateTarget {
     /// just found no object that needs them.
     #[prost(message, repeated, tag = "16")]
     pub cleared_keys: ::prost::alloc::vec::Vec<EncryptionKey>,
+    /// Whether `repair-control-plane` may restart a running etcd member without which etcd has no
+    /// quorum.
+    #[prost(bool, tag = "17")]
+    pub force: bool,
 }
 /// The desired VRRP configuration of one virtual IP on one control plane node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1866,6 +1866,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -1917,6 +1920,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             struct_ser.serialize_field("cleared_keys", &self.cleared_keys)?;
         }
+        if true {
+            struct_ser.serialize_field("force", &self.force)?;
+        }
         struct_ser.end()
     }
 }
@@ -1943,6 +1949,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "replace_runtime_config",
             "software",
             "cleared_keys",
+            "force",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1963,6 +1970,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             ReplaceRuntimeConfig,
             Software,
             ClearedKeys,
+            Force,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2000,6 +2008,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "replace_runtime_config" => Ok(GeneratedField::ReplaceRuntimeConfig),
                             "software" => Ok(GeneratedField::Software),
                             "cleared_keys" => Ok(GeneratedField::ClearedKeys),
+                            "force" => Ok(GeneratedField::Force),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2035,6 +2044,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut replace_runtime_config__ = None;
                 let mut software__ = None;
                 let mut cleared_keys__ = None;
+                let mut force__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -2135,6 +2145,12 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             cleared_keys__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Force => {
+                            if force__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("force"));
+                            }
+                            force__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -2154,6 +2170,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     replace_runtime_config: replace_runtime_config__.unwrap_or_default(),
                     software: software__,
                     cleared_keys: cleared_keys__.unwrap_or_default(),
+                    force: force__.unwrap_or_default(),
                 })
             }
         }

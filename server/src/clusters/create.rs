@@ -15,6 +15,7 @@ use zeroize::Zeroize;
 use super::set_credentials;
 use super::{pki, spec};
 use crate::context::{OperationError, Server, sealed_secret::Secret};
+use crate::maintenance::generations;
 
 /// Lifetime of the bootstrap token that `kubeadm init` creates. It matches kubeadm's default.
 const FIRST_TOKEN_TTL_MS: u64 = 24 * 3600 * 1000;
@@ -74,6 +75,7 @@ pub async fn run(
     let stored = pki::store(&keys.sealer, &id, &pki)?;
     let key = CertificateKey::generate().map_err(|err| anyhow!(err))?;
     let certificate_key = Secret::CertificateKey(&id).seal(&keys.sealer, 1, key.expose().expose().as_bytes())?;
+    let file_hash_key = generations::new_hash_key(&keys.sealer, &id)?;
     let first_token = match origin {
         Origin::Imported => None,
         Origin::Created => {
@@ -93,6 +95,7 @@ pub async fn run(
         service_account_public: stored.service_account_public,
         keys: stored.keys,
         certificate_key,
+        file_hash_key,
         first_token,
         first_token_ttl_ms: FIRST_TOKEN_TTL_MS,
         credentials,

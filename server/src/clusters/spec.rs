@@ -127,8 +127,8 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         let name = &cluster.spec.name;
         warnings.push(format!("its manifests could not be applied: see `muster describe cluster {name}`"));
     }
-    if cluster.configuration.lacks_endpoint && !cluster.configuration.is_changing_endpoint() {
-        warnings.extend(cluster.why_control_planes_wait().map(|why| why.to_string()));
+    if !cluster.configuration.is_changing_endpoint() {
+        warnings.extend(cluster.why_endpoint_is_needed().map(|why| why.to_string()));
     }
     if !cluster.workers_only.is_empty() {
         warnings.push(format!("only workers can be added: {}", cluster.workers_only));

@@ -29,6 +29,8 @@ pub enum Secret<'a> {
     ManagedFiles(&'a ClusterId),
     /// The private key that decrypts an etcd snapshot, identified by cluster and key ID.
     SnapshotKey(&'a ClusterId, &'a str),
+    /// The key of the content hashes of a cluster's managed files.
+    FileHashKey(&'a ClusterId),
 }
 
 impl<'a> From<&'a SecretName> for Secret<'a> {
@@ -42,6 +44,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::Manifests(cluster) => Self::Manifests(cluster),
             SecretName::ManagedFiles(cluster, _) | SecretName::SnapshotFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
+            SecretName::FileHashKey(cluster) => Self::FileHashKey(cluster),
         }
     }
 }
@@ -57,6 +60,7 @@ impl Secret<'_> {
             Self::Manifests(cluster) => (cluster.as_str(), "manifests", "manifests"),
             Self::ManagedFiles(cluster) => (cluster.as_str(), "managed-files", "files"),
             Self::SnapshotKey(cluster, id) => (cluster.as_str(), "snapshot-key", id),
+            Self::FileHashKey(cluster) => (cluster.as_str(), "file-hash-key", "file-hash-key"),
         };
         SecretContext { cluster, kind, object, revision }
     }

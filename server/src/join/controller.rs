@@ -63,7 +63,7 @@ fn free_join_slots(view: PlanInput<'_>, cluster: &Cluster) -> usize {
 }
 
 fn next(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {
-    if node.is_control_plane() && cluster.why_control_planes_wait().is_some() {
+    if node.is_control_plane() && view.state.why_control_planes_wait(cluster).is_some() {
         return None;
     }
     if view.state.join_blocker(node).is_some() {

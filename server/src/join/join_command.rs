@@ -199,8 +199,10 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
         format!("no control plane can join cluster {name}: {}", cluster.workers_only)
     } else if role == Role::ControlPlane && cluster.configuration.is_changing_endpoint() {
         format!("the endpoint of cluster {name} is changing: add control planes when that rollout is complete")
-    } else if role == Role::ControlPlane && cluster.configuration.lacks_endpoint {
-        format!("no control plane can join cluster {name}: {}", cluster.why_control_planes_wait().unwrap_or_default())
+    } else if role == Role::ControlPlane
+        && let Some(why) = cluster.why_endpoint_is_needed()
+    {
+        format!("no control plane can join cluster {name}: {why}")
     } else {
         return Ok(());
     };

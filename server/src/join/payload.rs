@@ -104,8 +104,8 @@ fn use_published_settings(cluster: &mut Cluster, pool: &str) {
     if !settings.former_endpoints.is_empty() {
         fields.cluster["apiServer"]["certSANs"] = settings.cluster["apiServer"]["certSANs"].clone();
     }
-    settings.local(&pool, true).write_to(&mut fields.init);
-    settings.local(&pool, false).write_to(&mut fields.join);
+    settings.local(&pool).write_to(&mut fields.init);
+    settings.local(&pool).write_to(&mut fields.join);
 }
 
 fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use muster_cluster::configuration::Settings;
+use muster_cluster::configuration::{LocalSettings, Settings};
 use muster_cluster::drift::Addon;
 use muster_cluster::enums::SoftwareSource;
 use muster_cluster::{ClusterSpec, Discovery, KubeadmFields, Pool, Requirements, Role, requirements::Stage};
@@ -69,7 +69,8 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
     let is_control_plane = placement.role == Role::ControlPlane;
     let runs_init = is_control_plane && !cluster.initialised;
     let kubelet = pool.map_or_else(|| fields.kubelet.clone(), |pool| kubelet_fields(spec, pool));
-    let own = if runs_init { &fields.init } else { &fields.join };
+    let mut own = if runs_init { &fields.init } else { &fields.join }.clone();
+    LocalSettings::for_role(fields, placement.role).write_to(&mut own);
     let registration = &own["nodeRegistration"];
     let kubelet_flag = |name| flag(&registration["kubeletExtraArgs"], name);
     // A cluster that was imported without a kubeconfig may have settings that the cluster file
@@ -126,7 +127,7 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
         add_control_plane(&mut required, &settings, is_all_known);
         required.paths.extend(control_plane_paths(fields, is_unpatched));
     }
-    let delivered = pool.map(|pool| delivered_files(spec, pool, runs_init)).unwrap_or_default();
+    let delivered = pool.map(|pool| delivered_files(spec, pool)).unwrap_or_default();
     let is_delivered = |path: &String| delivered.iter().any(|file| Path::new(file).starts_with(path));
     required.paths.retain(|path| path.starts_with('/') && !is_delivered(path));
     required
@@ -169,10 +170,10 @@ fn add_control_plane(required: &mut Requirements, settings: &NodeSettings<'_>, i
 
 /// Returns the paths of the files that Muster writes on a node in `pool` when it joins: those from
 /// `spec.files`, and the kubeadm patch with the pool's kubelet settings.
-fn delivered_files(spec: &ClusterSpec, pool: &Pool, runs_init: bool) -> Vec<String> {
+fn delivered_files(spec: &ClusterSpec, pool: &Pool) -> Vec<String> {
     let settings = Settings::from_spec(spec, |_| 0);
     let managed = settings.files.iter().filter(|file| file.is_for(pool)).map(|file| file.path.clone());
-    managed.chain(settings.pool_patch(pool, runs_init).map(|(path, _)| path)).collect()
+    managed.chain(settings.pool_patch(pool).map(|(path, _)| path)).collect()
 }
 
 fn ca_pins(cluster: &Cluster) -> Vec<String> {

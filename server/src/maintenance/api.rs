@@ -11,11 +11,10 @@ use muster_state::{
     ClusterId, State,
     command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, StartRollout},
     maintenance::record::RolloutOptions,
-    record::Cluster as Record,
 };
 use tonic::{Request, Response, Status};
 
-use super::{download_check, rollout_plan};
+use super::{kubernetes::plan::inspect_and_plan, rollout_plan};
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
@@ -26,7 +25,6 @@ use crate::clusters;
 use crate::{
     api::status::{operation_status, propose_status},
     context::{OperationError, Server},
-    kubernetes,
 };
 
 pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
@@ -39,42 +37,12 @@ pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
     Ok(stream::start(&server.stopping, move |reader| async move {
         match own.store.read(|state| state.cluster(&upgrade_command.cluster).cloned().map(Box::new)) {
             Ok(cluster) => {
-                let plan = Box::pin(inspect_and_plan(&own, cluster, &upgrade_command)).await;
+                let plan = Box::pin(inspect_and_plan(&own, cluster, &upgrade_command, &[])).await;
                 reader.send(render(plan, &upgrade_command)).await
             }
             Err(refusal) => Err(reader.fail(propose_status(refusal.into())).await),
         }
     }))
-}
-
-/// Builds the plan for `request` after inspecting the cluster and asking its machines whether they
-/// can download the releases. `cluster` may have a spec that is not stored yet.
-pub(crate) async fn inspect_and_plan(
-    server: &Server,
-    mut cluster: Box<Record>,
-    request: &StartRollout,
-) -> rollout_plan::RolloutPlan {
-    let build = |cluster: &Record| {
-        let now_ms = server.store.now_ms();
-        server.store.read(|state| rollout_plan::plan(state, cluster, request, now_ms))
-    };
-    let first = build(&cluster);
-    if !first.disruptive {
-        return first;
-    }
-    let downloads = Box::pin(download_check::run(server, &cluster.id, &cluster.spec, &request.releases));
-    let (inspection, downloads) = tokio::join!(Box::pin(kubernetes::check_upgrade(server, &cluster.id)), downloads);
-    if let Some(record) = server.store.read(|state| Some(state.clusters.get(&cluster.id)?.maintenance.clone())) {
-        cluster.maintenance = record;
-    }
-    let mut plan = build(&cluster);
-    if let Err(why) = inspection {
-        plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
-        plan.blockers.push(format!("the cluster could not be inspected: {why}"));
-    }
-    plan.blockers.extend(downloads.blockers);
-    plan.warnings.extend(downloads.warnings);
-    plan
 }
 
 pub(crate) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {

@@ -9,10 +9,12 @@ use muster_cluster::configuration::{
     Settings,
     encryption::{Encryption, FLAG, Key, KeyFingerprint},
 };
+use muster_cluster::facts::Preflight;
 use muster_state::{
     State,
     command::KeyCheck,
-    record::{Cluster, Node},
+    configuration::Expected,
+    record::{Cluster, Generation, Node},
 };
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -72,23 +74,63 @@ fn parse(content: &str) -> Result<Encryption, String> {
     Encryption::parse(&config)
 }
 
-/// Plans a safe change to the encryption configuration in `desired`. `running` lists the settings
-/// that an API server may currently use, oldest first. `all_have_flag` and `any_has_flag` tell
-/// whether the control planes report the encryption flag, which a user may have added by hand.
+/// The encryption configuration that one API server runs.
+#[derive(Clone)]
+pub(crate) struct Running {
+    /// The name of its node.
+    pub name: String,
+    /// Whether it has the encryption flag, which a user may have added by hand.
+    pub has_flag: bool,
+    /// Its keys, without their secrets, or `None` if they are unknown.
+    pub encryption: Option<Encryption>,
+}
+
+impl Running {
+    /// Returns what the cluster's control planes report. The published generation stands in for those
+    /// that are joining, and for all of them if none has joined.
+    pub(crate) fn all(state: &State, cluster: &Cluster) -> Vec<Self> {
+        let members = || state.control_planes(&cluster.id).filter(|node| !node.has_left());
+        let mut all: Vec<Self> = members().filter(|node| node.has_joined()).map(Self::on).collect();
+        if all.is_empty() || members().any(|node| !node.has_joined() && !node.has_stopped()) {
+            let Generation { settings, encryption_keys, .. } = &cluster.configuration.published;
+            let has_flag = muster_kubeadm::api_server_file(&settings.cluster, FLAG).is_some();
+            let keys = encryption_keys.as_deref().or((!has_flag).then_some(&[]));
+            let name = "a control plane that Muster has not joined or adopted yet".to_owned();
+            all.push(Self { name, has_flag, encryption: keys.and_then(Encryption::from_fingerprints) });
+        }
+        all
+    }
+
+    fn on(node: &Node) -> Self {
+        // A fleet restore resets the generation, because the report in the backup may be outdated.
+        let report = node.preflight.as_ref().filter(|report| report.generation > 0 || node.attached.is_some());
+        Self {
+            name: node.label(),
+            has_flag: node.preflight.as_ref().is_some_and(|report| report.has_encryption_config),
+            encryption: report.and_then(Preflight::encryption),
+        }
+    }
+}
+
+/// Plans a safe change from the `running` encryption configurations to the one in `desired`. `stored`
+/// lists the generations that Muster has rolled out, and is empty if there may have been others.
 ///
 /// # Errors
 /// Returns the problem and its fix if the configuration is invalid, or if the change could make
 /// stored objects unreadable.
 pub(crate) fn plan(
-    running: &[(&Settings, &Contents)],
+    running: &[Running],
+    stored: &[(&Settings, &Contents)],
     desired: (&Settings, &Contents),
-    all_have_flag: bool,
-    any_has_flag: bool,
 ) -> Result<EncryptionPlan, String> {
-    let running = running.iter().copied().map(Source::of).collect::<Result<Vec<_>, _>>()?;
+    let was_always = |is: &dyn Fn(&Source) -> bool| {
+        !stored.is_empty() && stored.iter().all(|it| Source::of(*it).is_ok_and(|it| is(&it)))
+    };
     match Source::of(desired)? {
         Source::Unmanaged(path) => {
-            if all_have_flag || running.iter().all(|it| matches!(it, Source::Unmanaged(own) if *own == path)) {
+            if running.iter().all(|it| it.has_flag)
+                || was_always(&|it| matches!(it, Source::Unmanaged(own) if *own == path))
+            {
                 return Ok(EncryptionPlan::default());
             }
             Err(format!(
@@ -96,19 +138,22 @@ pub(crate) fn plan(
                  API server encrypts with them: add the file to spec.files"
             ))
         }
-        Source::Disabled => {
-            let removed = removed_keys(&known(&running, false)?, &Encryption::default())?;
-            let is_manual = any_has_flag && running.iter().all(|it| matches!(it, Source::Disabled));
-            let note = is_manual.then(|| {
+        // A patch may set the flag. If an update would drop it, the agent refuses.
+        Source::Disabled if was_always(&|it| matches!(it, Source::Disabled)) => {
+            let note = running.iter().any(|it| it.has_flag).then(|| {
                 format!(
                     "An API server runs with --{FLAG}, but the cluster file does not set it. Add the flag and its \
                      file to the cluster file: without them, the API server cannot read encrypted objects."
                 )
             });
-            Ok(EncryptionPlan { intermediate: None, removed, notes: note.into_iter().collect() })
+            Ok(EncryptionPlan { notes: note.into_iter().collect(), ..EncryptionPlan::default() })
+        }
+        Source::Disabled => {
+            let removed = removed_keys(&known(running)?, &Encryption::default())?;
+            Ok(EncryptionPlan { removed, ..EncryptionPlan::default() })
         }
         Source::Managed(path, desired) => {
-            let running = known(&running, all_have_flag)?;
+            let running = known(running)?;
             Ok(EncryptionPlan {
                 removed: removed_keys(&running, &desired)?,
                 intermediate: intermediate(&running, &desired)?.map(|content| (path, content)),
@@ -131,49 +176,57 @@ pub(crate) fn fingerprints(
     }
 }
 
-/// Compares the keys that the running rollout gives to `node` with those that the control planes
-/// report. The keys of a [`KeyCheck::Cleared`] still need a scan of etcd.
-pub(crate) fn check_update(state: &State, cluster: &Cluster, node: &Node) -> KeyCheck {
-    let reported = |node: &Node| node.preflight.as_ref()?.encryption();
-    let next = cluster.rolling_generation().and_then(|it| Encryption::from_fingerprints(it.encryption_keys.as_ref()?));
-    // Without cleared keys, the agent refuses every removal.
-    let Some((own, next)) = reported(node).zip(next) else { return KeyCheck::Cleared(Vec::new()) };
-    for other in state.control_planes(&cluster.id).filter(|it| it.has_joined() && !it.has_left()) {
-        let Some(running) = reported(other) else {
-            return KeyCheck::Unknown(format!("{} has no valid encryption configuration", other.label()));
-        };
-        if let Err(why) = removed_keys(std::slice::from_ref(&running), &next) {
-            return KeyCheck::Refused(why);
-        } else if let Some(key) = next.unreadable_writers(&running).first() {
-            let name = other.label();
-            return KeyCheck::Refused(format!("{name} cannot decrypt with {key}: apply the cluster file again"));
-        }
+/// Checks that the `running` API servers can change to the keys of `generation` one at a time. The
+/// keys of a [`KeyCheck::Cleared`] still need a scan of etcd.
+pub(crate) fn check_step(running: &[Running], generation: &Generation) -> KeyCheck {
+    // Without cleared keys, an agent refuses every removal.
+    let Some(next) = generation.encryption_keys.as_deref().and_then(Encryption::from_fingerprints) else {
+        return KeyCheck::Cleared(Vec::new());
+    };
+    let all = match known(running) {
+        Ok(all) => all,
+        Err(why) => return KeyCheck::Unknown(why),
+    };
+    let unreadable = |(own, keys): (&Running, &Encryption)| {
+        let key = next.unreadable_writers(keys).into_iter().next()?;
+        Some(format!("{} cannot decrypt with {key}: apply the cluster file again", own.name))
+    };
+    match (removed_keys(&all, &next), running.iter().zip(&all).find_map(unreadable)) {
+        (Err(why), _) | (Ok(_), Some(why)) => KeyCheck::Refused(why),
+        (Ok(removed), None) => KeyCheck::Cleared(removed),
     }
-    KeyCheck::Cleared(own.removed_in(&next))
 }
 
-/// Returns the encryption configurations that the API servers are known to use. If `may_take_over`
-/// is set, skips those that a user maintains by hand on the nodes, because the agents check them.
-fn known(running: &[Source], may_take_over: bool) -> Result<Vec<Encryption>, String> {
-    // While Muster itself adds the flag, a node that reports it may still roll back.
-    let is_enabling = running
-        .iter()
-        .any(|it| matches!(it, Source::Managed(_, own) if own.unreadable_writers(&Encryption::default()).is_empty()));
-    let mut known = Vec::new();
-    for source in running {
-        match source {
-            Source::Managed(_, encryption) => known.push(encryption.clone()),
-            Source::Disabled if is_enabling || !may_take_over => known.push(Encryption::default()),
-            Source::Unmanaged(path) if !may_take_over => {
-                return Err(format!(
-                    "Muster does not know the encryption keys in {path}, which stored objects may need: keep \
-                     --{FLAG}, and add the unchanged file to spec.files once every control plane reports the flag"
-                ));
-            }
-            Source::Disabled | Source::Unmanaged(_) => {}
+/// Checks the change of keys that the running rollout is about to make on `node`. See [`check_step`].
+pub(crate) fn check_update(state: &State, cluster: &Cluster, node: &Node) -> KeyCheck {
+    match cluster.rolling_generation() {
+        // Only the node's agent can decide whether its invalid configuration may be replaced.
+        Some(generation) if Running::on(node).encryption.is_some() => {
+            check_step(&Running::all(state, cluster), generation)
         }
+        _ => KeyCheck::Cleared(Vec::new()),
     }
-    Ok(known)
+}
+
+/// Checks the change of keys that updating the outdated nodes would make. See [`check_step`].
+pub(crate) fn check_published(state: &State, cluster: &Cluster) -> KeyCheck {
+    let published = &cluster.configuration.published;
+    let expected = Expected::new(cluster, published);
+    if !state.control_planes(&cluster.id).any(|node| expected.outdated(node, false).control_plane) {
+        return KeyCheck::Cleared(Vec::new());
+    }
+    check_step(&Running::all(state, cluster), published)
+}
+
+/// Returns the encryption configuration of each API server, or an error if one is unknown.
+fn known(running: &[Running]) -> Result<Vec<Encryption>, String> {
+    let unknown = |name| {
+        format!(
+            "Muster does not know the encryption keys of {name}, which stored objects may need: check that its agent \
+             is approved and connected, and that its encryption configuration is valid"
+        )
+    };
+    running.iter().map(|it| it.encryption.clone().ok_or_else(|| unknown(&it.name))).collect()
 }
 
 /// Returns the keys that `desired` removes, or an error if one of them cannot be removed yet.

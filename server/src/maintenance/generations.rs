@@ -1,16 +1,23 @@
 //! Builds the generations (numbered versions of a cluster's settings and files) that must be rolled
 //! out to reach a new spec, and encrypts their files for storage.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
+use aws_lc_rs::hmac;
 use muster_cluster::configuration::{Settings, encryption::Key, files::FILES_BYTES_MAX};
-use muster_state::record::{Cluster, ClusterSpec, Generation};
+use muster_secrets::seal::Sealer;
+use muster_state::{
+    ClusterId, State,
+    command::KeyCheck,
+    limits,
+    record::{Cluster, ClusterSpec, Generation, Node, SealedSecret},
+};
 use zeroize::Zeroizing;
 
-use super::encryption::{self, Contents, EncryptionPlan};
+use super::encryption::{self, Contents, EncryptionPlan, Running};
 use super::endpoint;
-use crate::context::{OperationError, Server, sealed_secret::Secret};
+use crate::context::{OperationError, sealed_secret::Secret};
 
 const FIELD: &str = "spec.files";
 
@@ -25,8 +32,64 @@ pub(crate) struct NextGenerations {
     /// The encryption keys that the spec removes. The caller must verify that no object in etcd is
     /// still encrypted with one of them.
     pub(crate) removed_keys: Vec<Key>,
+    /// Whether every control plane already runs the new settings.
+    pub(crate) is_running: bool,
     /// Notes for the user.
     pub(crate) notes: Vec<String>,
+}
+
+/// What a cluster's nodes report, copied from the state so that planning does not hold its lock.
+pub(crate) struct Observed {
+    api_servers: Vec<Running>,
+    /// The pool and the control plane digest of each joined control plane.
+    digests: Vec<(String, Option<String>)>,
+    used_endpoints: BTreeSet<String>,
+    /// The newest generation among the nodes that are ahead of the records, if any are.
+    generation_ahead: Option<u64>,
+}
+
+impl Observed {
+    /// Reads the reports of `cluster`, which is about to get the spec `new`.
+    pub(crate) fn new(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Self {
+        let digest = |node: &Node| {
+            let report = node.preflight.as_ref().filter(|report| report.generation > 0);
+            Some((node.placement()?.pool.clone(), report.map(|report| report.control_plane_digest.clone())))
+        };
+        Self {
+            api_servers: Running::all(state, cluster),
+            digests: state.control_planes(&cluster.id).filter(|node| node.has_joined()).filter_map(digest).collect(),
+            used_endpoints: endpoint::used(state, cluster, new),
+            generation_ahead: state.nodes_ahead(cluster).map(Node::reported_generation).max(),
+        }
+    }
+
+    /// Checks whether the cluster has control planes, and all of them report `settings`.
+    fn runs(&self, spec: &ClusterSpec, settings: &Settings) -> bool {
+        let expected = |pool: &str| Some(settings.for_node(0, spec.pool(pool)?).control_plane.digest);
+        !self.digests.is_empty()
+            && self.digests.iter().all(|(pool, digest)| digest.is_some() && *digest == expected(pool))
+    }
+
+    /// Returns the number of the cluster's next generation, which exceeds those of its nodes.
+    fn next_number(&self, cluster: &Cluster) -> u64 {
+        let last = cluster.configuration.desired().number;
+        self.generation_ahead.unwrap_or(last).clamp(last, last + limits::SKIPPED_GENERATIONS_MAX) + 1
+    }
+}
+
+/// Generates and seals the [`Cluster::file_hash_key`] of a new cluster.
+///
+/// # Errors
+/// Returns an error if the system has no random numbers.
+pub(crate) fn new_hash_key(sealer: &Sealer, cluster: &ClusterId) -> anyhow::Result<SealedSecret> {
+    let mut key = Zeroizing::new([0; 32]);
+    aws_lc_rs::rand::fill(key.as_mut_slice()).ok().context("generating the key that hashes managed files")?;
+    Secret::FileHashKey(cluster).seal(sealer, 1, key.as_slice())
+}
+
+fn content_hash(key: &hmac::Key, content: &str) -> u64 {
+    let tag = hmac::sign(key, content.as_bytes());
+    tag.as_ref().iter().take(8).fold(0, |hash, byte| (hash << 8) | u64::from(*byte))
 }
 
 /// Checks that `contents` has exactly the files that `spec` lists, within the size limit.
@@ -57,16 +120,16 @@ fn check_contents(spec: &ClusterSpec, contents: &Contents) -> Result<(), Operati
 pub(crate) fn check_new(spec: &ClusterSpec, contents: &Contents) -> Result<(), OperationError> {
     check_contents(spec, contents)?;
     let own = (&Settings::from_spec(spec, |_| 0), contents);
-    encryption::plan(&[own], own, false, false).map(drop).map_err(|problem| OperationError::invalid(FIELD, problem))
+    encryption::plan(&[], &[], own).map(drop).map_err(|problem| OperationError::invalid(FIELD, problem))
 }
 
 /// Decrypts the contents of `spec.files` in one generation (version) of a cluster's configuration.
 ///
 /// # Errors
-/// Returns an error if this server has no data keys or the files cannot be decrypted.
-pub(crate) fn open(server: &Server, cluster: &Cluster, generation: &Generation) -> anyhow::Result<Contents> {
+/// Returns an error if the files cannot be decrypted.
+pub(crate) fn open(sealer: &Sealer, cluster: &Cluster, generation: &Generation) -> anyhow::Result<Contents> {
     let Some(secret) = &generation.files else { return Ok(Contents::new()) };
-    let plain = Secret::ManagedFiles(&cluster.id).open(&server.keys()?.sealer, secret)?;
+    let plain = Secret::ManagedFiles(&cluster.id).open(sealer, secret)?;
     // The parser's error could quote a secret.
     let files: Option<BTreeMap<String, String>> = serde_json::from_slice(&plain).ok();
     let files = files.context("the stored managed files are malformed")?;
@@ -81,13 +144,14 @@ pub(crate) fn open(server: &Server, cluster: &Cluster, generation: &Generation) 
 /// Returns [`OperationError::Invalid`] if the change of the encryption configuration is unsafe, or
 /// if a file that a component needs is removed.
 pub(crate) fn next(
-    server: &Server,
-    cluster: &Cluster,
+    sealer: &Sealer,
+    (cluster, observed): (&Cluster, &Observed),
     spec: &ClusterSpec,
     mut contents: Contents,
     is_preview: bool,
 ) -> Result<NextGenerations, OperationError> {
-    let stored = cluster.configuration.generations().map(|it| Ok((it, open(server, cluster, it)?)));
+    let configuration = &cluster.configuration;
+    let stored = configuration.generations().map(|it| Ok((it, open(sealer, cluster, it)?)));
     let stored = stored.collect::<anyhow::Result<Vec<(&Generation, Contents)>>>()?;
     let before = || stored.last().into_iter().flat_map(|(_, contents)| contents);
     for (path, content) in before().filter(|(path, _)| spec.files.iter().any(|file| file.path == **path)) {
@@ -95,60 +159,59 @@ pub(crate) fn next(
     }
     let contents = &contents;
     check_contents(spec, contents)?;
-    let used = server.store.read(|state| endpoint::used(state, cluster, spec));
-    // Unchanged content keeps its revision, so that the nodes that have it are not updated.
-    let settings = |contents: &Contents, number| {
-        Settings::from_spec(spec, |file| {
-            let same = stored.iter().find(|(_, own)| own.get(&file.path) == contents.get(&file.path));
-            let version = same.and_then(|(it, _)| it.settings.files.iter().find(|it| it.path == file.path));
-            version.map_or(number, |version| version.revision)
-        })
-        .with_former_endpoints(&used)
+    let key =
+        hmac::Key::new(hmac::HMAC_SHA256, &Secret::FileHashKey(&cluster.id).open(sealer, &cluster.file_hash_key)?);
+    let settings = |contents: &Contents| {
+        Settings::from_spec(spec, |file| contents.get(&file.path).map_or(0, |content| content_hash(&key, content)))
+            .with_former_endpoints(&observed.used_endpoints)
     };
-    let desired = cluster.configuration.desired();
-    let wanted = settings(contents, desired.number + 1);
-    if wanted == desired.settings && !cluster.configuration.rolled_back {
-        return Ok(NextGenerations::default());
+    let (desired, wanted) = (configuration.desired(), settings(contents));
+    let is_stored = wanted == desired.settings && !configuration.rolled_back && observed.generation_ahead.is_none();
+    let is_running = observed.runs(spec, &wanted);
+    let has_rollout = !configuration.pending.is_empty() || !observed.digests.is_empty();
+    if is_stored && (is_running || is_preview || !has_rollout) {
+        return Ok(NextGenerations { is_running, ..NextGenerations::default() });
     }
     check_removed_files(&desired.settings, spec)?;
-    let running: Vec<_> = stored.iter().filter(|(it, _)| it.started).map(|(it, own)| (&it.settings, own)).collect();
-    let EncryptionPlan { intermediate, removed, notes } = if is_preview {
+    let started: Vec<_> = stored.iter().filter(|(it, _)| it.started).map(|(it, own)| (&it.settings, own)).collect();
+    let EncryptionPlan { intermediate, removed, notes } = if is_preview || is_running {
         EncryptionPlan::default()
     } else {
-        plan_encryption(server, cluster, &running, (&wanted, contents))?
+        plan_encryption(cluster, observed, &started, (&wanted, contents))?
     };
+    // A restore may have changed the keys that the stored generations were planned from.
+    let due = configuration.pending.first().unwrap_or(desired);
+    if is_stored && matches!(encryption::check_step(&observed.api_servers, due), KeyCheck::Cleared(_)) {
+        return Ok(NextGenerations { removed_keys: removed, ..NextGenerations::default() });
+    }
     let intermediate = intermediate.map(|file| contents.clone().into_iter().chain([file]).collect::<Contents>());
-    let needs_certificates = cluster.initialised && !running.iter().all(|(it, _)| it.certifies(&wanted.endpoint));
+    let needs_certificates = cluster.initialised && !started.iter().all(|(it, _)| it.certifies(&wanted.endpoint));
     let first = intermediate.as_ref().or(needs_certificates.then_some(contents));
     let generation = |((contents, keeps_endpoint), number): ((&Contents, bool), u64)| {
-        let files = (!contents.is_empty()).then(|| seal(server, cluster, number, contents)).transpose()?;
-        let mut settings = settings(contents, number);
+        let files = (!contents.is_empty()).then(|| seal(sealer, cluster, number, contents)).transpose()?;
+        let mut settings = settings(contents);
         if keeps_endpoint {
-            settings = settings.with_endpoint_of(&cluster.configuration.published.settings);
+            settings = settings.with_endpoint_of(&configuration.published.settings);
         }
-        let encryption_keys = encryption::fingerprints((&settings, contents), &running);
+        let encryption_keys = encryption::fingerprints((&settings, contents), &started);
         Ok(Generation { number, settings, files, encryption_keys, started: false })
     };
     let passes = first.map(|contents| (contents, needs_certificates)).into_iter().chain([(contents, false)]);
-    let generations = passes.zip(desired.number + 1..).map(generation);
+    let generations = passes.zip(observed.next_number(cluster)..).map(generation);
     let changed = before().filter(|(path, old)| contents.get(*path).is_some_and(|new| new != *old));
     Ok(NextGenerations {
         generations: generations.collect::<anyhow::Result<_>>()?,
         changed_files: changed.map(|(path, _)| path.clone()).collect(),
         removed_keys: removed,
+        is_running,
         notes,
     })
 }
 
-fn seal(
-    server: &Server,
-    cluster: &Cluster,
-    number: u64,
-    contents: &Contents,
-) -> anyhow::Result<muster_state::record::SealedSecret> {
+fn seal(sealer: &Sealer, cluster: &Cluster, number: u64, contents: &Contents) -> anyhow::Result<SealedSecret> {
     let plain: BTreeMap<&str, &str> = contents.iter().map(|(path, text)| (path.as_str(), text.as_str())).collect();
     let plain = Zeroizing::new(serde_json::to_vec(&plain)?);
-    Secret::ManagedFiles(&cluster.id).seal(&server.keys()?.sealer, number, &plain)
+    Secret::ManagedFiles(&cluster.id).seal(sealer, number, &plain)
 }
 
 /// Rejects the removal of a file from `spec.files` while a component flag still refers to it,
@@ -166,19 +229,13 @@ fn check_removed_files(old: &Settings, new: &ClusterSpec) -> Result<(), Operatio
 }
 
 fn plan_encryption(
-    server: &Server,
     cluster: &Cluster,
-    running: &[(&Settings, &Contents)],
+    observed: &Observed,
+    started: &[(&Settings, &Contents)],
     desired: (&Settings, &Contents),
 ) -> Result<EncryptionPlan, OperationError> {
-    let flags: Vec<bool> = server.store.read(|state| {
-        let joined = state.control_planes(&cluster.id).filter(|node| node.has_joined());
-        joined.map(|node| node.preflight.as_ref().is_some_and(|report| report.has_encryption_config)).collect()
-    });
     // A cluster without data can start with any valid configuration.
-    let own = [desired];
-    let running = if cluster.initialised { running } else { &own };
-    let any = flags.contains(&true);
-    encryption::plan(running, desired, any && !flags.contains(&false), any)
-        .map_err(|problem| OperationError::invalid(FIELD, problem))
+    let running = if cluster.initialised { observed.api_servers.as_slice() } else { &[] };
+    let stored = if observed.generation_ahead.is_none() { started } else { &[] };
+    encryption::plan(running, stored, desired).map_err(|problem| OperationError::invalid(FIELD, problem))
 }

@@ -5,6 +5,7 @@ mod blocking_pods;
 pub(crate) mod drain;
 pub(crate) mod encryption;
 mod gates;
+pub(crate) mod plan;
 mod pod;
 pub(crate) mod preflight;
 pub(crate) mod publish;
@@ -17,7 +18,7 @@ use muster_state::{
     command::{RecordDrain, RecordSurvey},
     maintenance::MaintenancePlan,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::context::Server;
 use crate::kubernetes::{cluster_change_filter, error::LinkError, etcd::Observer};
@@ -33,7 +34,12 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let store = &server.store;
     let (mut watch, mut etcd) = (store.watch(cluster_change_filter(id)), Observer::new(server, id));
+    let mut next_plan = Instant::now();
     loop {
+        if Instant::now() >= next_plan {
+            let interval = Box::pin(plan::plan_automatically(server, id)).await?;
+            next_plan = Instant::now() + interval;
+        }
         let started_ms = store.now_ms();
         let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;

@@ -58,6 +58,9 @@ pub struct RolloutPlan {
     /// Whether no new rollout is needed, because the same one is already running or nothing
     /// changes.
     pub unchanged: bool,
+    /// Whether the rollout may start although the cluster cannot be inspected. It then repairs control
+    /// planes, and makes no change that has not been planned before.
+    pub is_repair: bool,
 }
 
 /// The inputs of a rollout plan.
@@ -91,17 +94,25 @@ pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u6
     if is_done || request.is_running(cluster) {
         return RolloutPlan { from, machines, unchanged: true, ..RolloutPlan::default() };
     }
-    let mut steps = configuration::steps(&inputs);
+    let repaired = format_names(inputs.control_planes().filter(|node| inputs.repairs(node)).map(Node::label));
+    let repair = |names| format!("return the components that are down to the files that Muster last applied: {names}");
+    let mut steps =
+        Vec::from_iter(repaired.as_ref().map(|names| ("config".to_owned(), repair(names), CONTROL_PLANE_S)));
+    steps.extend(configuration::steps(&inputs));
     steps.extend(request.releases.iter().flat_map(|release| inputs.steps(release)));
     let mut plan = RolloutPlan { from, machines, steps, ..RolloutPlan::default() };
+    plan.is_repair = repaired.is_some() && inputs.adds_no_change();
     plan.disruptive = !request.releases.is_empty()
+        || repaired.is_some()
         || configuration::restarts_proxy(&inputs)
         || inputs.nodes.iter().any(|node| inputs.updates(node).any());
     plan.blockers.extend(request.check(state, cluster).err().map(|refusal| refusal.to_string()));
     if plan.disruptive {
         plan.warnings = warnings::all(&inputs);
         plan.blockers.extend(blockers::all(&inputs, &plan.from));
+        plan.blockers.retain(|blocker| !plan.is_repair || blocker != NOT_INSPECTED);
         configuration::check_drift(&inputs, &mut plan);
+        configuration::check_nodes_ahead(&inputs, &mut plan);
     }
     plan
 }
@@ -148,6 +159,19 @@ impl<'a> Inputs<'a> {
     fn configures(&self, node: &Node) -> Parts {
         let outdated = self.expected.outdated(node, self.request.options.overwrite_drift);
         if self.generations.is_empty() { Parts::default() } else { outdated }
+    }
+
+    /// Checks whether the rollout first repairs the control plane `node`.
+    fn repairs(&self, node: &Node) -> bool {
+        self.request.options.overwrite_drift && node.attached.is_some() && node.may_need_repair()
+    }
+
+    /// Checks whether the request gives no node a version or settings that were not requested before.
+    fn adds_no_change(&self) -> bool {
+        let stored = self.state.clusters.get(&self.cluster.id).map(|it| &it.configuration.desired().settings);
+        self.request.releases.is_empty()
+            && (stored == Some(&self.cluster.configuration.desired().settings)
+                || !self.nodes.iter().any(|node| self.expected.outdated(node, false).any()))
     }
 
     /// Checks whether the rollout drains `node`.

@@ -110,6 +110,10 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
                 )
             }
             PauseReason::Restoring => format!("to follow the restore: muster cluster restore {}", cluster.spec.name),
+            PauseReason::Restored if state.nodes_ahead(cluster).next().is_some() => {
+                "the backup is older than the cluster; apply the current cluster file: muster cluster apply -f FILE"
+                    .to_owned()
+            }
             PauseReason::Restored => {
                 format!(
                     "apply the current cluster file: muster cluster apply -f FILE; if the backup is current: {resume}"
@@ -181,9 +185,10 @@ impl WaitFormatter<'_> {
         let Self { state, cluster, maintenance_plan } = *self;
         let (name, pool) = (&cluster.spec.name, |at: usize| &cluster.spec.pools[at].name);
         match wait {
+            Wait::Recovery(at) => self.recovery(maintenance_plan.nodes[at]),
             Wait::Pods(at) if !cluster.is_connected() => format!(
-                "{} cannot be drained while the cluster's API is unavailable; if rebooting it would restore the API, \
-                 do so by hand",
+                "{} cannot be drained while the cluster's API is unavailable; if all API servers are down, `muster \
+                 node reboot` reboots a control plane without a drain",
                 maintenance_plan.nodes[at].label()
             ),
             Wait::Leases => self.cluster_gate(&state.lease_wait(cluster).to_string()),
@@ -216,6 +221,7 @@ impl WaitFormatter<'_> {
             },
             Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
+            Wait::NodeAhead => "the backup that holds this rollout is older than the cluster".to_owned(),
             Wait::KeyCheck(at) => self.through_link(&format!(
                 "checking that the new encryption keys of {} keep all data readable",
                 maintenance_plan.nodes[at].label()
@@ -241,6 +247,14 @@ impl WaitFormatter<'_> {
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Round => self.through_link("checking which Nodes are unavailable"),
         }
+    }
+
+    fn recovery(&self, node: &Node) -> String {
+        let blocker = self.state.blocker(node, JobKind::RepairControlPlane, true).map(|it| it.to_string());
+        let quorum =
+            || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.asked.as_ref()?)?.to_string());
+        let why = blocker.or_else(quorum).unwrap_or_else(|| "control planes are repaired one at a time".to_owned());
+        format!("{} waits: {why}", node.label())
     }
 
     fn etcd(&self) -> String {
@@ -343,6 +357,7 @@ impl WaitFormatter<'_> {
                 format!("muster logs {node}, and once it is fixed: muster node retry {node}")
             }
             Wait::PublicationFailed => "correct the cluster file, then: muster cluster apply -f FILE".to_owned(),
+            Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: muster cluster apply -f FILE"),
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),
         }

@@ -153,6 +153,7 @@ impl Action {
             | Command::RecordConfigMapDrift(_)
             | Command::RecordSurvey(_)
             | Command::RecordKeyCheck(_)
+            | Command::RecordAutomaticPlan(_)
             | Command::BeginSnapshot(_)
             | Command::RecordSnapshot(_)
             | Command::RecordSnapshotCopies(_)

@@ -234,6 +234,7 @@ commands! {
     RecordConfigMapDrift: Changes -> (),
     RecordSurvey: Changes -> (),
     RecordKeyCheck: Changes -> (),
+    RecordAutomaticPlan: Changes -> (),
     ReleaseClusterCertificate: Changes -> (),
     DeleteCluster: Spares -> (),
     RenewCaCertificates: Changes -> (),
@@ -340,6 +341,7 @@ pub use crate::maintenance::commands::advance_maintenance::AdvanceMaintenance;
 pub use crate::maintenance::commands::check_update::CheckUpdate;
 pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;
 pub use crate::maintenance::commands::maintain_nodes::NodeAction;
+pub use crate::maintenance::commands::record_automatic_plan::RecordAutomaticPlan;
 pub use crate::maintenance::commands::record_key_check::{KeyCheck, RecordKeyCheck};
 pub use crate::maintenance::commands::start_rollout::StartRollout;
 pub use crate::nodes::commands::LockNode;

@@ -14,6 +14,7 @@ use muster_cluster::{
     configuration::{
         NodeConfiguration,
         difference::{Component, Difference},
+        encryption::Encryption,
         endpoint,
     },
 };
@@ -22,7 +23,7 @@ use crate::{
     State,
     maintenance::record::Stage,
     message::{Message, msg},
-    record::{Cluster, Condition, Generation, JobKind, Node},
+    record::{Cluster, Condition, Generation, JobKind, Node, Pool},
 };
 
 /// The parts of a node's configuration that need an update.
@@ -47,28 +48,21 @@ impl Parts {
 /// settings. It is computed once per pool, because computing its digests for every node is too
 /// expensive.
 pub struct Expected<'a> {
-    /// The configurations by pool name, and by whether the node ran `kubeadm init`.
-    pools: BTreeMap<(&'a str, bool), NodeConfiguration>,
+    /// The configurations by pool name.
+    pools: BTreeMap<&'a str, NodeConfiguration>,
     former_endpoints: BTreeSet<String>,
 }
 
 impl<'a> Expected<'a> {
     /// Computes the configurations of all pools of `cluster` at `generation`.
     pub fn new(cluster: &'a Cluster, generation: &Generation) -> Self {
-        let mut pools = BTreeMap::new();
-        for pool in &cluster.spec.pools {
-            let may_run_init = pool.role == muster_cluster::Role::ControlPlane;
-            for ran_init in [false].into_iter().chain(may_run_init.then_some(true)) {
-                let configuration = generation.settings.for_node(generation.number, pool, ran_init);
-                pools.insert((pool.name.as_str(), ran_init), configuration);
-            }
-        }
+        let of_pool = |pool: &'a Pool| (pool.name.as_str(), generation.settings.for_node(generation.number, pool));
+        let pools = cluster.spec.pools.iter().map(of_pool).collect();
         Self { pools, former_endpoints: generation.settings.former_endpoints.clone() }
     }
 
-    fn get<'b>(&'b self, node: &'b Node) -> Option<&'b NodeConfiguration> {
-        let pools: &BTreeMap<(&str, bool), NodeConfiguration> = &self.pools;
-        pools.get(&(node.placement()?.pool.as_str(), node.ran_init()))
+    fn get(&self, node: &Node) -> Option<&NodeConfiguration> {
+        self.pools.get(node.placement()?.pool.as_str())
     }
 
     /// Returns which parts of a joined node (control plane, kubelet) differ from the expected
@@ -96,11 +90,6 @@ impl<'a> Expected<'a> {
 }
 
 impl Node {
-    /// Checks whether the node runs or ran `kubeadm init`.
-    pub fn ran_init(&self) -> bool {
-        self.steps.iter().any(|step| step.kind == JobKind::Init)
-    }
-
     /// Returns the configuration drift (changes made on the machine, outside Muster) that a joined
     /// node's agent reports.
     pub fn local_changes(&self) -> &[Difference] {
@@ -116,7 +105,8 @@ impl Node {
         self.api_endpoints().iter().any(|endpoint| endpoints.contains(endpoint))
     }
 
-    fn reported_generation(&self) -> u64 {
+    /// Returns the newest generation that a joined node reports to have applied, or 0.
+    pub fn reported_generation(&self) -> u64 {
         self.preflight.as_ref().filter(|_| self.has_joined()).map_or(0, |report| report.generation)
     }
 }
@@ -149,27 +139,10 @@ impl Cluster {
         all.filter_map(|address| address.parse().ok()).collect()
     }
 
-    /// Returns why no new control plane may begin its join now, if a rollout is the reason.
-    pub fn why_control_planes_wait(&self) -> Option<Message> {
-        if self.restore.as_ref().is_some_and(|restore| restore.holds_joins) {
-            Some(msg::restore_holds_joins(&self.spec.name))
-        } else if self.configuration.is_changing_endpoint() {
-            Some(msg::waiting_for_endpoint(&self.spec.kubernetes.endpoint))
-        } else if self.configuration.lacks_endpoint {
-            Some(msg::no_control_plane_endpoint())
-        } else {
-            // A rollout that has been published ends within seconds, unless a join holds it up.
-            let is_ending = !self.maintenance.paused
-                && self.maintenance.stage() == Some(Stage::Publish)
-                && self.maintenance.running().is_some_and(|it| it.publication == commands::Publication::Done);
-            (is_ending || self.maintenance.changes_control_planes()).then(msg::waiting_for_upgrade)
-        }
-    }
-
     /// Returns the configuration of `node` at `generation`, or `None` if the node has no pool.
     pub fn configuration_of(&self, node: &Node, generation: &Generation) -> Option<NodeConfiguration> {
         let pool = self.spec.pool(&node.placement()?.pool)?;
-        let configuration = generation.settings.for_node(generation.number, pool, node.ran_init());
+        let configuration = generation.settings.for_node(generation.number, pool);
         Some(NodeConfiguration { node_name: node.label(), ..configuration })
     }
 
@@ -177,7 +150,7 @@ impl Cluster {
     /// was fully rolled out. Empty if the node has none.
     pub(crate) fn patches_of(&self, node: &Node) -> String {
         let pool = node.placement().and_then(|place| self.spec.pool(&place.pool));
-        pool.map(|pool| self.configuration.published.settings.local(pool, node.ran_init()).patches).unwrap_or_default()
+        pool.map(|pool| self.configuration.published.settings.local(pool).patches).unwrap_or_default()
     }
 
     /// Returns the number of the newest configuration generation that matches what `node` runs, or
@@ -203,6 +176,21 @@ impl Cluster {
     }
 }
 
+/// Returns why the published generation, which joining nodes get, does not fit the running control
+/// plane `node`.
+fn why_joins_differ(cluster: &Cluster, node: &Node) -> Option<Message> {
+    let report = node.preflight.as_ref().filter(|_| node.has_joined() && !node.has_left() && node.locked.is_none())?;
+    let configuration = &cluster.configuration;
+    if report.generation > configuration.desired().number {
+        return Some(msg::records_older_than_cluster(&node.label()));
+    }
+    let published = Encryption::from_fingerprints(configuration.published.encryption_keys.as_ref()?)?;
+    if !node.has_verified_key() {
+        return Some(msg::encryption_keys_unknown(&node.label()));
+    }
+    report.encryption()?.check_change(&published, &[]).is_err().then(|| msg::encryption_keys_differ(&node.label()))
+}
+
 /// Returns the `Drifted` condition of a joined node, or `None` if it has no local changes.
 pub(crate) fn node_drift_condition(node: &Node) -> Option<Condition> {
     let report = node.preflight.as_ref()?;
@@ -213,7 +201,43 @@ pub(crate) fn node_drift_condition(node: &Node) -> Option<Condition> {
     Some(Condition::new(True, "LocalChanges", all.join("; ")))
 }
 
+impl Cluster {
+    /// Returns why the cluster cannot have a second control plane, if it has no `controlPlaneEndpoint`.
+    pub fn why_endpoint_is_needed(&self) -> Option<Message> {
+        self.configuration.lacks_endpoint.then(msg::no_control_plane_endpoint)
+    }
+}
+
 impl State {
+    /// Returns the nodes that run a generation which, according to the records, was never rolled out.
+    /// The records then come from a backup, or a copy of a server's data, that is older than the cluster.
+    pub fn nodes_ahead<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> + use<'a> {
+        let configuration = &cluster.configuration;
+        let newest = configuration.pending.first().unwrap_or(&configuration.published).number;
+        self.nodes_of(&cluster.id).filter(move |node| node.reported_generation() > newest && node.locked.is_none())
+    }
+
+    /// Returns why no new control plane may begin its join now, if a rollout or the configuration that
+    /// it would get is the reason.
+    pub fn why_control_planes_wait(&self, cluster: &Cluster) -> Option<Message> {
+        let record = &cluster.maintenance;
+        // A rollout that has been published ends within seconds, unless a join holds it up.
+        let is_ending = !record.paused
+            && record.stage() == Some(Stage::Publish)
+            && record.running().is_some_and(|it| it.publication == commands::Publication::Done);
+        if cluster.restore.as_ref().is_some_and(|restore| restore.holds_joins) {
+            Some(msg::restore_holds_joins(&cluster.spec.name))
+        } else if cluster.configuration.is_changing_endpoint() {
+            Some(msg::waiting_for_endpoint(&cluster.spec.kubernetes.endpoint))
+        } else if let Some(why) = cluster.why_endpoint_is_needed() {
+            Some(why)
+        } else if is_ending || record.changes_control_planes() {
+            Some(msg::waiting_for_upgrade())
+        } else {
+            self.control_planes(&cluster.id).find_map(|node| why_joins_differ(cluster, node))
+        }
+    }
+
     /// Returns the joined nodes whose reported configuration differs from `generation`.
     fn outdated_nodes<'a>(
         &'a self,
@@ -234,7 +258,7 @@ impl State {
         }
         let has_drift = || {
             !configuration.config_map_drift.is_empty()
-                || self.nodes_of(&cluster.id).any(|node| !node.local_changes().is_empty())
+                || self.nodes_of(&cluster.id).any(|node| !node.local_changes().is_empty() || node.may_need_repair())
         };
         let is_due = self.outdated_nodes(cluster, &configuration.published).next().is_some();
         Vec::from_iter((is_due || (overwrite_drift && has_drift())).then_some(configuration.published.number))
@@ -262,6 +286,7 @@ impl State {
         if !configuration.pending.is_empty()
             || last.is_some_and(|last| last.ended_ms == 0 || last.cancelled)
             || cluster.safety_pause().is_some()
+            || self.nodes_ahead(cluster).next().is_some()
         {
             return false;
         }
@@ -278,7 +303,10 @@ impl State {
     pub fn configuration_condition(&self, cluster: &Cluster) -> Condition {
         let (desired, record) = (cluster.configuration.desired(), &cluster.maintenance);
         let number = desired.number;
-        if let Some(rollout) = record.running() {
+        if let Some(newest) = self.nodes_ahead(cluster).map(Node::reported_generation).max() {
+            let message = format!("nodes run generation {newest}, of whose rollout Muster has no record");
+            return Condition::new(False, "NodesAhead", message).on_nodes(self.nodes_ahead(cluster).map(Node::label));
+        } else if let Some(rollout) = record.running() {
             let what = match rollout.generation() {
                 Some(_) => format!("generation {number}"),
                 None => rollout.to().to_owned(),
@@ -299,7 +327,11 @@ impl State {
         } else if !cluster.configuration.pending.is_empty() {
             Condition::new(False, "RolloutCancelled", format!("the rollout of generation {number} was cancelled"))
         } else if outdated.peek().is_some() {
-            Condition::new(False, "NodesOutdated", format!("some nodes lack generation {number}")).on_nodes(outdated)
+            let mut message = format!("some nodes lack generation {number}");
+            if !record.automatic_blocker.is_empty() {
+                message = format!("{message}, and their update is blocked: {}", record.automatic_blocker);
+            }
+            Condition::new(False, "NodesOutdated", message).on_nodes(outdated)
         } else if let Some(joined_ms) = silent().filter_map(|node| node.timeline.last()).map(|it| it.at_ms).max() {
             let condition = Condition::new(Unknown, "NotReported", "some agents have not reported their configuration");
             return Condition { since_ms: joined_ms, ..condition.on_nodes(silent().map(Node::label)) };

@@ -120,6 +120,9 @@ pub const RELEASES_MAX: usize = 3;
 /// The maximum number of configuration generations per cluster whose rollout was started but then
 /// replaced by a newer one. Their encrypted files stay in the state until a rollout completes.
 pub const SUPERSEDED_GENERATIONS_MAX: usize = 16;
+/// The maximum number of generations that a cluster skips to catch up with its nodes. The nodes
+/// report the number, so without a limit one of them could exhaust the range.
+pub const SKIPPED_GENERATIONS_MAX: u64 = 1_000_000;
 /// The maximum number of nodes that one cluster status condition names as its cause.
 pub const CONDITION_NODES_MAX: usize = 16;
 /// The maximum number of bootstrap tokens that one state machine command may update.

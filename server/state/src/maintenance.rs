@@ -13,11 +13,13 @@
 //! Changing its rules therefore requires a new state version.
 
 pub(crate) mod commands;
+mod cordons;
 mod gates;
 pub(crate) mod messages;
 mod observe;
 mod planner;
 pub mod record;
+mod recovery;
 mod reports;
 mod view;
 
@@ -28,7 +30,7 @@ use muster_cluster::{
 };
 
 pub use planner::plan;
-pub use view::{Etcd, Leaving, Machine, Move, Needs, Plan, Request, View, Wait};
+pub use view::{Etcd, Leaving, Machine, Move, Needs, Plan, Recovery, Request, View, Wait};
 
 use crate::{
     State,
@@ -75,7 +77,7 @@ impl MaintenancePlan<'_> {
         let snapshots_fail =
             snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.asked_ms >= cluster.maintenance.stage_ms();
         let stops = |wait: &Wait| {
-            matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld)
+            matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld | Wait::NodeAhead)
                 || (*wait == Wait::Snapshot && snapshots_fail && snapshots.pending.is_none())
         };
         self.plan.waits.iter().copied().find(stops)
@@ -201,14 +203,15 @@ impl State {
             let own = &node.maintenance;
             own.turn.is_some() || own.asked.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
-        if cluster.maintenance.running().is_none() && !self.nodes_of(&cluster.id).any(has_work) {
+        let record = &cluster.maintenance;
+        if record.running().is_none() && record.cordon_check.is_none() && !self.nodes_of(&cluster.id).any(has_work) {
             return None;
         }
         let mut nodes: Vec<&Node> = self.nodes_of(&cluster.id).collect();
         nodes.sort_by_cached_key(|node| node.placement().map(|place| &place.name));
         let view = self.view_of(cluster, &nodes, now_ms);
         let mut plan = plan(&view);
-        let record = &cluster.maintenance;
+        plan.round |= record.cordon_check.is_some();
         let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.survey_ms < upgrade.survey_from_ms);
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));

@@ -56,8 +56,12 @@ impl Node {
     fn queue_removal_drain(&mut self, now_ms: u64) {
         let own = &mut self.maintenance;
         let Some(removal) = &own.removal else { return };
-        own.asked =
-            Some(MaintenanceRequest { purpose: Purpose::Remove, drain: removal.drain.clone(), now: removal.now });
+        own.asked = Some(MaintenanceRequest {
+            purpose: Purpose::Remove,
+            drain: removal.drain.clone(),
+            now: removal.now,
+            skips_drain: false,
+        });
         let has_failed = own.failure.take().is_some();
         match &mut own.turn {
             Some(turn) if turn.is_ending() => turn.skip_verification(now_ms),

@@ -208,7 +208,7 @@ impl State {
         if let Some((node, _)) = restarts().find(|(node, job)| job.is_open() && why_unable(node, job.kind).is_none()) {
             return RestoreProgress::Waiting(msg::restore_restarting_kubelet(&node.label()));
         }
-        let is_held = |node: &Node| node.steps.is_empty() && cluster.why_control_planes_wait().is_some();
+        let is_held = |node: &Node| node.steps.is_empty() && self.why_control_planes_wait(cluster).is_some();
         let waiting = connected().filter(|node| node.is_control_plane() && !node.has_joined());
         let is_stuck = |it: &&Node| self.install_status(it).map_or_else(|| needs_user(it), |(_, fails)| fails);
         let (stuck, joining): (Vec<&Node>, Vec<&Node>) = waiting.partition(|it| is_stuck(it) || is_held(it));
@@ -221,7 +221,11 @@ impl State {
         if let Some(why) = unready.clone().filter(|_| now_ms < joined_ms.unwrap_or(0) + READY_TIMEOUT_MS) {
             return RestoreProgress::Waiting(why);
         }
-        let why = |node: &Node| cluster.why_control_planes_wait().unwrap_or_else(|| node.message.clone());
+        let cordons_ms = self.cordons_pending_since(cluster);
+        if cordons_ms.is_some_and(|since_ms| now_ms < since_ms + READY_TIMEOUT_MS) {
+            return RestoreProgress::Waiting(msg::restore_checking_cordons());
+        }
+        let why = |node: &Node| self.why_control_planes_wait(cluster).unwrap_or_else(|| node.message.clone());
         let problem = stuck.first().map(|node| msg::restore_node_not_joined(&node.label(), &why(node)));
         let problem = problem.or_else(|| {
             let node = self.control_planes(&cluster.id).find(|it| it.attached.is_none() && !it.has_joined())?;
@@ -232,6 +236,7 @@ impl State {
             let why = why_unable(node, job.kind).filter(|_| job.is_open());
             Some(msg::restore_kubelet_failed(&node.label(), why.as_ref().unwrap_or(&job.evidence.message)))
         });
+        let problem = problem.or_else(|| cordons_ms.map(|_| msg::restore_cordons_pending()));
         let problem = problem.or_else(|| (!has_snapshot).then(msg::restore_without_snapshot));
         enter(RestoreStage::Done, problem.unwrap_or_default())
     }

@@ -101,6 +101,7 @@ pub fn mk_state() -> State {
         service_account_public: String::new(),
         keys: BTreeMap::from([("ca.key".into(), sealed(1))]),
         certificate_key: sealed(3),
+        file_hash_key: sealed(1),
         first_token: Some(("aaaaaa".into(), sealed(4))),
         first_token_ttl_ms: 86_400_000,
         credentials: None,

@@ -6,7 +6,7 @@ use muster_state::{
     ClusterId, NodeId, PauseReason, Refusal,
     command::{
         AdvanceRestore, ControlMaintenance, EtcdObserved, JobOutcome, MaintenanceAction, ObserveEtcd, RecordApiAccess,
-        RecordDisconnection, RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
+        RecordDisconnection, RecordDrain, RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
     },
     record::{Attachment, Cluster, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
     restore::RestoreProgress,
@@ -66,8 +66,22 @@ fn on(world: &World, machine: u8, command: RestoreCluster) -> RestoreCluster {
     RestoreCluster { machines: vec![machine], ..command }
 }
 
+/// Returns the leader's report that no Node is cordoned, if that is due.
+fn cordon_check(world: &World) -> Option<RecordDrain> {
+    cluster(world).maintenance.cordon_check.filter(|_| cluster(world).is_connected())?;
+    Some(RecordDrain {
+        cluster: c1(),
+        round: Default::default(),
+        started_ms: world.state.now_ms,
+        result: Ok(Default::default()),
+    })
+}
+
 /// Applies the restore's actions until it waits for something.
 fn advance(world: &mut World) {
+    if let Some(round) = cordon_check(world) {
+        world.done(round);
+    }
     while let Some(RestoreProgress::Due(_)) = world.state.restore_progress(cluster(world), world.now_ms) {
         world.done(AdvanceRestore { cluster: c1() });
     }
@@ -232,9 +246,9 @@ fn control_planes_wait_for_a_user_if_the_snapshot_has_keys_that_they_would_not_g
     (1..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
     world.report(&id(1), driver::done(None));
     advance(&mut world);
-    assert!(cluster(&world).why_control_planes_wait().is_some());
+    assert!(world.state.why_control_planes_wait(cluster(&world)).is_some());
     world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::Resume });
-    assert_eq!(cluster(&world).why_control_planes_wait(), None);
+    assert_eq!(world.state.why_control_planes_wait(cluster(&world)), None);
 }
 
 #[test]

@@ -8,7 +8,9 @@ mod health;
 mod histories;
 pub(crate) mod keys;
 mod reboots;
+mod recovery;
 mod removal;
+mod restored_records;
 mod update_checks;
 
 use muster_cluster::{
@@ -24,8 +26,8 @@ use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
         AdvanceMaintenance, ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction,
-        Publication, RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordPublication, RecordSurvey,
-        Report, RetryNode, StartRollout, UpdateCluster,
+        Publication, RecordAutomaticPlan, RecordDisconnection, RecordDrain, RecordHealth, RecordHello,
+        RecordPublication, RecordSurvey, Report, RetryNode, StartRollout, UpdateCluster,
     },
     maintenance::{
         Wait,
@@ -91,6 +93,8 @@ struct Fleet {
     has_budget: bool,
     /// The result of writing a generation to kubeadm's ConfigMaps.
     publication: Publication,
+    /// The blockers of the leader's plan to update outdated nodes.
+    blockers: Vec<String>,
 }
 
 impl Fleet {
@@ -114,6 +118,7 @@ impl Fleet {
             unready_pod: None,
             has_budget: false,
             publication: Publication::Done,
+            blockers: Vec::new(),
         };
         joined.iter().for_each(|node| fleet.send_hello(node, OLD, |_| {}));
         fleet
@@ -246,6 +251,11 @@ impl Fleet {
 
     /// Performs the leader's due work against the cluster's API.
     fn run_leader_work(&mut self) {
+        let (revision, blockers) = (self.cluster().revision, self.blockers.clone());
+        let automatic = RecordAutomaticPlan { cluster: "c1".into(), revision, blockers };
+        if automatic.changes_state(&self.world.state) {
+            self.world.done(automatic);
+        }
         let (round, survey) = self.due();
         if round {
             self.world.done(self.round());

@@ -232,6 +232,7 @@ pub(crate) fn create(cluster: &str) -> CreateCluster {
         service_account_public: "-----BEGIN PUBLIC KEY-----".into(),
         keys: BTreeMap::from([("ca.key".into(), secret(5)), ("etcd/ca.key".into(), secret(10))]),
         certificate_key: secret(6),
+        file_hash_key: secret(12),
         first_token: Some((TokenId(format!("first-{cluster}")), secret(7))),
         first_token_ttl_ms: DAY_MS,
         credentials: None,

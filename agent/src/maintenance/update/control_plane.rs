@@ -34,6 +34,10 @@ impl Upgrade<'_> {
     pub(super) async fn upgrade_control_plane(&self) -> Result<Observations, JobResult> {
         let version = &self.target.version;
         self.check_machine()?;
+        if render::version(render::current_image(self.host, API)) > VersionNumbers::of(version) {
+            let message = format!("the API server is newer than {version}, and Kubernetes cannot be downgraded");
+            return Err(failed(Cause::UnsupportedVersion, message));
+        }
         let staged = self.stage_binaries(&[KUBEADM]).await?;
         let (maps, excluded) = (self.config_maps().await?, self.unused_addons().await?);
         self.ensure_images(&self.target_images(&maps.cluster, &excluded).await?).await?;

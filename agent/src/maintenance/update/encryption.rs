@@ -86,6 +86,25 @@ pub(super) fn check(host: &dyn Host, change: &Change, removable: Removable<'_>) 
     old.check_change(&new, &cleared).map_err(refuse)
 }
 
+/// Fails if the repair `change` would remove a key that the API server may have used.
+pub(super) fn check_repair(host: &dyn Host, change: &Change) -> Result<(), JobResult> {
+    let (manifest, restored) = (checkpoint::read(host, &API.manifest()), change.read(host, &API.manifest()));
+    let configured = flag(&String::from_utf8_lossy(restored.as_ref().map_or(&[], |it| it.as_slice())));
+    // With an invalid manifest or a misspelt flag, the API server has not run with other keys.
+    let has_only_a_typo = manifest::images(&parse(&manifest)).is_empty()
+        || (flag(&manifest).is_none() && configured.is_some_and(|path| manifest.contains(&path)));
+    let live =
+        find(
+            |path| if has_only_a_typo && path == API.manifest() { restored.clone() } else { read_content(host, path) },
+        );
+    let next = find(|path| change.read(host, path));
+    // Nor has it run with an invalid encryption configuration.
+    let Some(old) = load(live.as_ref()).ok().filter(|_| live != next) else { return Ok(()) };
+    load(next.as_ref())
+        .and_then(|new| old.check_change(&new, &[]))
+        .map_err(|why| failed(Cause::InvalidConfiguration, why))
+}
+
 /// Fails if `kubeadm upgrade` may drop the API server's `--encryption-provider-config` flag. Used
 /// when the new manifest cannot be rendered in advance. `configured` is the flag's value in
 /// `kubeadm-config`.

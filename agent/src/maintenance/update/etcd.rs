@@ -59,7 +59,7 @@ pub(super) fn data_stamp(host: &dyn Host) -> Option<u64> {
 }
 
 /// Returns the etcd data directories and etcd endpoints that a static Pod refers to, sorted.
-fn data_locations(pod: &Value) -> Vec<&str> {
+pub(super) fn data_locations(pod: &Value) -> Vec<&str> {
     let flags = manifest::flags(pod).into_iter().filter(|(name, _)| ["data-dir", "etcd-servers"].contains(name));
     let mut locations: Vec<&str> = flags.flat_map(|(_, value)| value.split(',')).collect();
     let volume = items(&pod["spec"]["volumes"]).iter().find(|volume| volume["name"] == "etcd-data");

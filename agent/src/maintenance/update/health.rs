@@ -23,6 +23,15 @@ pub(super) const CRASH_LOOP_CRASHES: usize = 2;
 /// process.
 const POLLS_UNTIL_EXITED: u32 = 2;
 
+/// The static Pods that must become healthy.
+#[derive(Clone, Copy)]
+pub(super) enum Awaited<'a> {
+    /// All of them.
+    All,
+    /// These must stay up, except those whose dependency is down, possibly because of other nodes.
+    Running(&'a [Pod]),
+}
+
 /// The result of one health check of the control plane.
 struct Health {
     /// The reason why the local etcd cannot serve a linearizable read, if any.
@@ -43,9 +52,13 @@ impl Health {
     }
 
     /// Returns the reason why `pod` is unhealthy, if any.
-    fn problem(&self, pod: Pod, now_ms: u64) -> Option<String> {
-        if self.process(pod).is_none_or(|process| process.started_ms + SETTLED_MS > now_ms) {
-            Some(format!("{} does not stay up", pod.name))
+    fn problem(&self, pod: Pod, now_ms: u64, awaited: Awaited<'_>) -> Option<String> {
+        let is_down = self.process(pod).is_none_or(|process| process.started_ms + SETTLED_MS > now_ms);
+        let down = || format!("{} does not stay up", pod.name);
+        if let Awaited::Running(pods) = awaited {
+            (is_down && pods.contains(&pod) && self.has_dependency(pod)).then(down)
+        } else if is_down {
+            Some(down())
         } else if pod == ETCD {
             self.etcd_error.clone()
         } else {
@@ -102,7 +115,7 @@ impl Upgrade<'_> {
     /// Waits until this node's static Pods are healthy after a restart. Meanwhile, releases the
     /// leader election Leases that their terminated processes held.
     pub(super) async fn await_static_pods(&self, Restarted { logs, leases, .. }: Restarted) -> Result<(), JobResult> {
-        self.releasing(leases, Box::pin(self.poll_static_pods(logs))).await
+        self.releasing(leases, Box::pin(self.poll_static_pods(logs, Awaited::All))).await
     }
 
     /// Checks the control plane's health by probing the components directly, because their Pods'
@@ -116,7 +129,12 @@ impl Upgrade<'_> {
         Health { etcd_error, is_api_ready, processes: self.host.pod_processes(&PODS.map(|pod| pod.name)) }
     }
 
-    async fn poll_static_pods(&self, mut known_logs: BTreeSet<String>) -> Result<(), JobResult> {
+    /// Waits for the `awaited` static Pods. `known_logs` are the container logs from before their restart.
+    pub(super) async fn poll_static_pods(
+        &self,
+        mut known_logs: BTreeSet<String>,
+        awaited: Awaited<'_>,
+    ) -> Result<(), JobResult> {
         let mut all: Vec<Starts> =
             PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())).map(Starts::new).collect();
         let started_at = Instant::now();
@@ -129,7 +147,9 @@ impl Upgrade<'_> {
             }
             // The Pods are in dependency order, so the first problem is the cause of the others.
             let now_ms = self.host.unix_ms();
-            let Some((starts, problem)) = all.iter().find_map(|it| Some((it, health.problem(it.pod, now_ms)?))) else {
+            let Some((starts, problem)) =
+                all.iter().find_map(|it| Some((it, health.problem(it.pod, now_ms, awaited)?)))
+            else {
                 return Ok(());
             };
             if let Some(crashed) = all.iter().find(|it| it.is_crash_loop()) {

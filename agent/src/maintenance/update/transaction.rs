@@ -283,6 +283,13 @@ impl Upgrade<'_> {
         }
     }
 
+    /// Applies `change` and restarts its components. It is never rolled back, because the previous files
+    /// do not work.
+    pub(super) async fn apply_without_rollback(&self, change: &Change) -> Result<Restarted, JobResult> {
+        self.keep_previous(&Vec::from_iter(change.files.keys().cloned()))?;
+        Box::pin(self.restart(&change.pods, async { change.write_files(self.host) })).await
+    }
+
     fn begin(&self, change: &Change) -> Result<Transaction, JobResult> {
         let previous = self.keep_previous(&Vec::from_iter(change.files.keys().cloned()))?;
         let files = change.files.iter().map(|(path, file)| {

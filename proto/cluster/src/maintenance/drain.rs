@@ -108,6 +108,8 @@ impl Obstacle {
 /// The maximum number of [`BlockingPod`]s that a cluster inspection lists for each [`Obstacle`]. The
 /// list is stored in the replicated state.
 pub const BLOCKING_PODS_MAX: usize = 50;
+/// The maximum number of Node names in each list of a [`Drained`], such as the list of NotReady Nodes.
+pub const NAMES_MAX: usize = 1000;
 
 /// A Pod that can block the drain of its Node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -167,6 +169,8 @@ pub struct Drained {
     pub not_ready: Vec<String>,
     /// The names of all Nodes in the cluster that were cordoned by someone other than Muster.
     pub cordoned_by_others: Vec<String>,
+    /// The names of the Nodes that have Muster's cordon, up to [`NAMES_MAX`].
+    pub cordoned_by_muster: Vec<String>,
     /// For each Node in [`Drain::verify`], a message that names the Pod that it waits for, or `None`
     /// if all its Pods are Ready.
     pub verified: BTreeMap<String, Option<String>>,

@@ -54,6 +54,9 @@ pub struct Target {
     /// The encryption keys that the job may remove from the API server, because a scan of etcd has
     /// just found no object that needs them.
     pub cleared_keys: Vec<Key>,
+    /// Whether `repair-control-plane` may restart a running etcd member without which etcd has no
+    /// quorum.
+    pub force: bool,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not

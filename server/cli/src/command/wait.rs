@@ -301,6 +301,10 @@ impl ClusterGoal {
                 "the rollout was cancelled, so the cluster does not match its cluster file".to_owned(),
                 "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned(),
             ),
+            (None, Some(it)) if it.reason == "NodesAhead" => (
+                format!("the backup is older than the cluster: {}", it.message),
+                "apply the current cluster file: muster cluster apply -f FILE".to_owned(),
+            ),
             (None, _) => return None,
         };
         let is_needed =

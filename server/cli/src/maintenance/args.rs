@@ -74,6 +74,8 @@ impl RolloutArgs {
 #[derive(Debug, Args)]
 pub struct DrainOptionArgs {
     /// Also evict Pods that are not managed by a controller
+    ///
+    /// While the API is down, also lets a reboot or a repair stop an etcd member that the quorum needs.
     #[arg(long, help_heading = DRAIN_HEADING)]
     pub force: bool,
     /// Delete Pods instead of evicting them, which bypasses PodDisruptionBudgets

@@ -79,6 +79,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
         (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
+        (Type::ConfigurationApplied, "NodesAhead") => format!("the backup is older than the cluster {name}"),
         (Type::ConfigurationApplied, _) => format!("the configuration of {name} is not applied{on}"),
         (Type::Drifted, _) => format!("{name} has drifted from its cluster file{on}"),
     }
@@ -189,6 +190,7 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
         (_, "RolloutCancelled") => {
             "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned()
         }
+        (_, "NodesAhead") => "apply the current cluster file: muster cluster apply -f FILE".to_owned(),
         (_, "Restored") => "apply the cluster file again: muster cluster apply -f FILE".to_owned(),
         _ => format!("muster cluster describe {name} shows what the update waits for"),
     }

@@ -139,15 +139,22 @@ fn check_resource_version(
     }
 }
 
-/// Plans the generations of a preview as if each stored file were unchanged and each new one empty.
-fn preview_generations(
+/// Plans the generations that bring `cluster` to `spec`. A preview, which has no `files`, is planned as
+/// if each stored file were unchanged and each new one empty.
+fn next_generations(
     server: &Server,
     cluster: &Cluster,
     spec: &ClusterSpec,
+    files: Option<Contents>,
 ) -> Result<generations::NextGenerations, OperationError> {
+    let (keys, observed) =
+        (server.keys()?, server.store.read(|state| generations::Observed::new(state, cluster, spec)));
+    if let Some(files) = files {
+        return generations::next(&keys.sealer, (cluster, &observed), spec, files, false);
+    }
     let new = spec.files.iter().filter(|file| cluster.spec.files.iter().all(|stored| stored.path != file.path));
     let empty: Contents = new.map(|file| (file.path.clone(), Default::default())).collect();
-    let mut next = generations::next(server, cluster, spec, empty, true)?;
+    let mut next = generations::next(&keys.sealer, (cluster, &observed), spec, empty, true)?;
     let note =
         "without the role admin, the content of files and manifests is not compared, and the cluster is not inspected";
     next.notes.push(note.to_owned());
@@ -175,17 +182,11 @@ async fn update(
     let mut notes = server.store.read(|state| impact::nodes(state, cluster, &spec));
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     let releases = rollout::take_upgrade(cluster, &mut spec, releases)?;
-    let next = if is_preview {
-        preview_generations(server, cluster, &spec)
-    } else {
-        generations::next(server, cluster, &spec, files, false)
-    }?;
-    let has_generation = !next.generations.is_empty();
+    let next = next_generations(server, cluster, &spec, (!is_preview).then_some(files))?;
     notes.extend(
-        server
-            .store
-            .read(|state| running_cluster_check::check(state, cluster, &spec, has_generation, already_applied))?,
+        server.store.read(|state| running_cluster_check::check(state, cluster, &spec, &next, already_applied))?,
     );
+    let has_generation = !next.generations.is_empty();
     notes.extend(next.notes);
     if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
         notes.extend(server.store.read(|state| stale_join_commands_note(state, &cluster.id)));
@@ -201,7 +202,8 @@ async fn update(
     let starts = plan.as_ref().filter(|plan| !plan.unchanged);
     let changes =
         server.store.read(|state| rollout::changes(state, cluster, &command.spec, &next.changed_files, starts));
-    let outcome = if changes.is_empty() && starts.is_none() { Outcome::Unchanged } else { Outcome::Configured };
+    let is_unchanged = changes.is_empty() && starts.is_none() && !has_generation;
+    let outcome = if is_unchanged { Outcome::Unchanged } else { Outcome::Configured };
     if outcome == Outcome::Unchanged {
         notes.extend(cluster_version::spec_lag_warning(cluster));
     }
@@ -336,7 +338,7 @@ async fn create(server: &Server, request: Request, params: ApplyClusterParams) -
     let id = create::run(server, request.clone(), spec, tokens, PkiSource::Generated).await?;
     // The files are sealed with the cluster's ID. No machine can join until they are stored.
     let cluster = server.store.read(|state| state.cluster(&id).cloned()).map_err(ProposeError::Refused)?;
-    let generations = generations::next(server, &cluster, &cluster.spec, files, false)?.generations;
+    let generations = next_generations(server, &cluster, &cluster.spec, Some(files))?.generations;
     if !generations.is_empty() {
         let command = UpdateCluster { generations, ..UpdateCluster::new(cluster.id, cluster.revision, cluster.spec) };
         server.store.propose_for(Request { id: format!("{}/files", request.id), ..request }, command).await?;

@@ -155,7 +155,7 @@ async fn imported_cluster_accepts_new_control_planes_only_if_it_has_a_control_pl
     let (test_server, id) = import(Some(&pki), kubeconfig(), mk_found("")).await.unwrap();
     let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
     assert_eq!(roles(&cluster.spec), [Role::ControlPlane, Role::Worker]);
-    let why = cluster.why_control_planes_wait().unwrap().to_string();
+    let why = test_server.server.store.read(|state| state.why_control_planes_wait(&cluster)).unwrap().to_string();
     assert!(why.contains("no controlPlaneEndpoint") && cluster.workers_only.is_empty(), "{why}");
     test_server.stop().await;
     let refused = import(Some(&mk_pki()), kubeconfig(), mk_found("192.0.2.11:6443")).await.err().unwrap();

@@ -94,6 +94,7 @@ impl World {
             service_account_public: String::new(),
             keys: BTreeMap::new(),
             certificate_key: sealed(),
+            file_hash_key: sealed(),
             first_token: Some((TokenId::from("first0"), sealed())),
             first_token_ttl_ms: 86_400_000,
             credentials: None,

@@ -42,6 +42,7 @@ pub(crate) fn mk_contents() -> Contents {
         service_account_public: String::new(),
         keys: BTreeMap::from([("ca.key".to_owned(), seal(Secret::ClusterKey(&cluster, "ca.key"), "the CA key"))]),
         certificate_key: seal(Secret::CertificateKey(&cluster), "the certificate key"),
+        file_hash_key: seal(Secret::FileHashKey(&cluster), "the hash key"),
         first_token: Some((token.clone(), seal(Secret::BootstrapToken(&cluster, &token), "the token"))),
         first_token_ttl_ms: 1,
         credentials: None,
@@ -74,6 +75,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
         let expected = match name {
             SecretName::ClusterKey(..) => &b"the CA key"[..],
             SecretName::CertificateKey(_) => b"the certificate key",
+            SecretName::FileHashKey(_) => b"the hash key",
             SecretName::Credentials(_) => b"the kubeconfig",
             SecretName::BootstrapToken(..) => b"the token",
             SecretName::FleetKey(_)
@@ -86,7 +88,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
         assert!(Secret::from(&name).open(&old, secret).is_err(), "{name} opens with the old keys");
         opened += 1;
     }
-    assert_eq!(opened, 4 + 3);
+    assert_eq!(opened, 5 + 3);
 }
 
 #[test]

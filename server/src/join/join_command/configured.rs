@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
+use muster_cluster::{KubeadmFields, configuration::LocalSettings};
 use muster_kubeadm::{
     config::{
         DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts,
@@ -56,12 +57,21 @@ fn node_settings<'a>(cluster: &'a Cluster, record: &'a BootstrapToken) -> Option
     Some((NodeSettings { spec, pool, name, machine: None }, role))
 }
 
+/// Returns the cluster file's kubeadm fields for a joining node with this role.
+fn fields(cluster: &Cluster, role: Role) -> KubeadmFields {
+    let mut fields = cluster.spec.kubeadm.clone();
+    if role == Role::ControlPlane {
+        LocalSettings::for_role(&cluster.spec.kubeadm, role).write_to(&mut fields.join);
+    }
+    fields
+}
+
 /// Checks whether a join command must embed a kubeadm configuration, because the cluster file gives
 /// its node kubelet arguments, taints or other join settings.
 pub(super) fn is_needed(cluster: &Cluster, record: &BootstrapToken) -> bool {
-    node_settings(cluster, record).is_some_and(|(settings, _)| {
+    node_settings(cluster, record).is_some_and(|(settings, role)| {
         let node = settings.node_inputs();
-        !node.kubelet_args.is_empty() || node.taints != Taints::Default || !cluster.spec.kubeadm.join.is_null()
+        !node.kubelet_args.is_empty() || node.taints != Taints::Default || !fields(cluster, role).join.is_null()
     })
 }
 
@@ -101,7 +111,7 @@ pub(super) fn render(
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
         skip_phases: Vec::new(),
         timeouts: Timeouts { discovery: (!cluster.initialised).then_some(DISCOVERY_TIMEOUT), ..Timeouts::default() },
-        extra: spec.kubeadm.clone(),
+        extra: fields(cluster, role),
     };
     Ok(render_join_command(&inputs).map_err(|err| anyhow!(err))?)
 }

@@ -28,14 +28,14 @@ pub(super) fn pool_files(
     server: &Server,
     cluster: &Cluster,
     generation: &Generation,
-    (pool, ran_init): (&Pool, bool),
+    pool: &Pool,
 ) -> anyhow::Result<Vec<File>> {
-    let (settings, contents) = (&generation.settings, generations::open(server, cluster, generation)?);
+    let (settings, contents) = (&generation.settings, generations::open(&server.keys()?.sealer, cluster, generation)?);
     let managed = settings.files.iter().filter(|version| version.is_for(pool)).map(|version| {
         let missing = || format!("the content of {} is not stored: apply the cluster file again", version.path);
         Ok(file(&version.path, version.mode, contents.get(&version.path).with_context(missing)?))
     });
-    let patch = settings.pool_patch(pool, ran_init).map(|(path, content)| Ok(file(&path, 0o600, &content)));
+    let patch = settings.pool_patch(pool).map(|(path, content)| Ok(file(&path, 0o600, &content)));
     managed.chain(patch).collect()
 }
 
@@ -44,7 +44,7 @@ pub(super) fn pool_files(
 pub(super) fn initial_files(server: &Server, records: &Records) -> anyhow::Result<Vec<File>> {
     let Records { cluster, node, .. } = records;
     let published = &cluster.configuration.published;
-    let mut files = pool_files(server, cluster, published, (records.pool()?, node.ran_init()))?;
+    let mut files = pool_files(server, cluster, published, records.pool()?)?;
     files.push(file(APPLIED_PATH, 0o600, &serde_json::to_string(&cluster.configuration_of(node, published))?));
     Ok(files)
 }
@@ -57,7 +57,7 @@ pub(super) fn render(server: &Server, records: &Records, target: &Target) -> any
         "the configuration version that the job \
         applies no longer exists",
     )?;
-    let mut files = pool_files(server, cluster, generation, (records.pool()?, node.ran_init()))?;
+    let mut files = pool_files(server, cluster, generation, records.pool()?)?;
     let change = ConfigurationChange {
         node: cluster.configuration_of(node, generation).context("the node has no pool")?,
         former_endpoints: generation.settings.former_endpoints.clone(),

@@ -30,7 +30,7 @@ pub(crate) fn render(
     let (mut files, mut restored) = (pki_files::render(server, cluster)?, cluster.clone());
     restored.configuration.published = generation.clone();
     if let Some(pool) = pool {
-        files.extend(super::configuration::pool_files(server, cluster, generation, (pool, true))?);
+        files.extend(super::configuration::pool_files(server, cluster, generation, pool)?);
         super::use_published_settings(&mut restored, &pool.name);
     }
     // The spec may describe a change that the cluster did not run at the time.

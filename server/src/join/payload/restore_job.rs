@@ -27,13 +27,13 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     let previous = vec![cluster.configuration.desired().settings.cluster.clone()];
     ConfigMapChange { previous, desired: settings.cluster.clone(), overwrite: false }.apply(&mut spec.kubeadm.cluster);
     spec.kubeadm.kubelet.clone_from(&settings.kubelet);
-    settings.local(pool, node.ran_init()).write_to(&mut spec.kubeadm.init);
+    settings.local(pool).write_to(&mut spec.kubeadm.init);
     let inputs = init::inputs(&NodeSettings { spec: &spec, ..records.node_settings() })?;
     let version = KubernetesVersion::parse(&snapshot.content.kubernetes_version).unwrap_or(inputs.version);
     let rendered = render_init(&InitInputs { version, ..inputs })?;
 
     let mut files = pki_files::render(server, cluster)?;
-    files.extend(configuration::pool_files(server, cluster, generation, (pool, node.ran_init()))?);
+    files.extend(configuration::pool_files(server, cluster, generation, pool)?);
     let applied = Zeroizing::new(serde_json::to_vec(&cluster.configuration_of(node, generation))?);
     files.push(File { path: APPLIED_PATH.to_owned(), mode: 0o600, content: applied, transient: false });
     let config = File::transient("restore.yaml", rendered.file.expose());

@@ -306,6 +306,7 @@ fn mk_create(server: &Server, id: ClusterId, pki: &ClusterPki, endpoint: &str) -
         service_account_public: stored.service_account_public,
         keys: stored.keys,
         certificate_key: Secret::CertificateKey(&id).seal(&keys.sealer, 1, key.expose().expose().as_bytes()).unwrap(),
+        file_hash_key: crate::maintenance::generations::new_hash_key(&keys.sealer, &id).unwrap(),
         first_token: None,
         first_token_ttl_ms: 0,
         credentials: None,

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, time::Duration};
 use futures_util::future::try_join_all;
 use http::Method;
 use kube::Client;
-use muster_cluster::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft};
+use muster_cluster::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, NAMES_MAX, PodsLeft};
 use serde_json::{Value, json};
 use tokio::{sync::Mutex, time::Instant};
 
@@ -31,9 +31,6 @@ const PATCH_ATTEMPTS: usize = 3;
 /// The query string for a consistent (uncached) list of a Node's Pods. Setting a limit makes the
 /// API server read etcd in pages; no Node has this many Pods.
 const CURRENT: &str = "limit=5000";
-/// The maximum number of Node names in each list of a drain's progress report, such as the list of
-/// NotReady Nodes.
-pub(super) const NAMES_MAX: usize = 1000;
 
 /// The result of patching a Node: the updated Node, `None` if it no longer exists, or the API
 /// server's reason for rejecting the patch.
@@ -90,7 +87,7 @@ pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkEr
             (left.pods, left.waits_for) = (1, "the next round will check for remaining Pods".to_owned());
         }
     }
-    drained.cordoned_by_others = cordoned_by_others(api).await?;
+    [drained.cordoned_by_muster, drained.cordoned_by_others] = cordoned_nodes(api).await?;
     let nodes = node_rows(api).await?;
     let not_ready: BTreeSet<String> = nodes.into_iter().filter(|node| !node.ready).map(|node| node.name).collect();
     if drain.reads_leases {
@@ -203,12 +200,11 @@ async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, L
     Ok(Err(refusal))
 }
 
-/// Lists the cordoned Nodes that Muster did not cordon.
-async fn cordoned_by_others(api: &Client) -> Result<Vec<String>, LinkError> {
+/// Lists the Nodes that Muster has cordoned, and those that someone else has.
+async fn cordoned_nodes(api: &Client) -> Result<[Vec<String>; 2], LinkError> {
     let cordoned = list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
-    let foreign = cordoned.iter().filter(|node| !cordon::is_owned_by_muster(node));
-    Ok(foreign
-        .map(|node| muster_cluster::claim::clip_to(text(&node["metadata"]["name"]), muster_state::limits::CLAIM_MAX))
-        .take(NAMES_MAX)
-        .collect())
+    let name =
+        |node: &Value| muster_cluster::claim::clip_to(text(&node["metadata"]["name"]), muster_state::limits::CLAIM_MAX);
+    let (own, foreign): (Vec<&Value>, Vec<&Value>) = cordoned.iter().partition(|node| cordon::is_owned_by_muster(node));
+    Ok([own, foreign].map(|nodes| nodes.into_iter().map(name).take(NAMES_MAX).collect()))
 }

@@ -49,7 +49,7 @@ pub(super) async fn check_update(server: &Server, id: &ClusterId, node: NodeId) 
 }
 
 /// Checks that no value in the cluster's etcd needs one of the `removed` keys.
-pub(crate) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[Key]) -> KeyCheck {
+pub(super) async fn check_unused(server: &Server, cluster: &Cluster, removed: &[Key]) -> KeyCheck {
     let Some(first) = removed.first() else { return KeyCheck::Cleared(Vec::new()) };
     let unproven =
         |why: String| KeyCheck::Unknown(format!("cannot check whether stored objects still need {first}: {why}"));
@@ -90,7 +90,7 @@ fn overrides(flag: &str, keys: &[Key]) -> bool {
 }
 
 /// The objects in etcd that still need each of the encryption keys that are to be removed.
-struct Usage<'a> {
+pub(crate) struct Usage<'a> {
     keys: Vec<(&'a Key, Objects)>,
     has_objects: bool,
 }
@@ -103,13 +103,13 @@ struct Objects {
 }
 
 impl<'a> Usage<'a> {
-    fn new(removed: &'a [Key]) -> Self {
+    pub(crate) fn new(removed: &'a [Key]) -> Self {
         Self { keys: removed.iter().map(|key| (key, Objects::default())).collect(), has_objects: false }
     }
 
     /// Records the object at `path`, below the etcd prefix. Returns the object's directory if no key
     /// applies to it, so that the scan can skip it.
-    fn record(&mut self, path: &str, value: &[u8]) -> Option<String> {
+    pub(crate) fn record(&mut self, path: &str, value: &[u8]) -> Option<String> {
         self.has_objects = true;
         let stored = StoredResource::of(path);
         let mut is_relevant = false;
@@ -122,7 +122,7 @@ impl<'a> Usage<'a> {
         (!is_relevant).then(|| stored.directory.to_owned())
     }
 
-    fn verdict(&self) -> Result<(), String> {
+    pub(crate) fn verdict(&self) -> Result<(), String> {
         let needed = self.keys.iter().filter(|(_, objects)| objects.count > 0);
         let problems: Vec<String> = needed.map(|(key, objects)| objects.describe(key)).collect();
         if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }

@@ -6,11 +6,12 @@ use futures_util::future::join_all;
 use http::Method;
 use kube::Client;
 use muster_cluster::claim::{clip_to, word};
+use muster_cluster::maintenance::drain::NAMES_MAX;
 use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Kubelets, Survey, Webhook};
 use muster_state::{ClusterId, command::RecordSurvey, record::Cluster};
 use serde_json::Value;
 
-use super::{blocking_pods, drain::NAMES_MAX};
+use super::blocking_pods;
 use crate::context::Server;
 use crate::kubernetes::{
     access::{self, Access, Identity},

@@ -22,11 +22,15 @@ use muster_cluster::{
 use muster_state::{
     ClusterId, State,
     command::{Publication, RecordConfigMapDrift, RecordPublication},
-    maintenance::{Wait, record::Stage},
+    maintenance::{
+        Wait,
+        record::{Rollout, Stage},
+    },
     record::Cluster,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::context::Server;
@@ -83,6 +87,8 @@ const PROXY: ConfigMap = ConfigMap {
 struct ProxyRestart {
     /// The ID of the rollout step that started this kube-proxy restart.
     run: String,
+    /// The SHA-256 of the `data` that the restarted Pods read.
+    data_sha256: String,
     /// The previous `data` of kube-proxy's ConfigMap.
     previous_data: Value,
     /// The previous value of the Pods' [`MARKER`] label, or null.
@@ -94,10 +100,20 @@ struct ProxyRestart {
 }
 
 impl ProxyRestart {
+    /// Returns the ID of the rollout's current pass. It includes the time, because a fleet that is
+    /// restored from a backup numbers its passes again.
+    fn id(rollout: &Rollout) -> String {
+        format!("{}-{}", rollout.run, rollout.began_ms)
+    }
+
+    /// Reads the last restart from kube-proxy's ConfigMap.
+    fn last(object: &Value) -> Option<Self> {
+        serde_json::from_str(text(&object["metadata"]["annotations"][MARKER])).ok()
+    }
+
     /// Reads the restart of the rollout pass `run` from kube-proxy's ConfigMap.
     fn from_config_map(object: &Value, run: &str) -> Option<Self> {
-        let stored = serde_json::from_str::<Self>(text(&object["metadata"]["annotations"][MARKER]));
-        stored.ok().filter(|restart| restart.run == run)
+        Self::last(object).filter(|restart| restart.run == run)
     }
 }
 
@@ -213,9 +229,10 @@ async fn publish(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
 /// Runs the next step of updating kubeadm's ConfigMaps. kube-proxy's is updated first, because it
 /// is the only update that may have to be rolled back.
 async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
-    let (rollout, configuration) = (cluster.maintenance.running(), &cluster.configuration);
-    let generation = rollout.and_then(|rollout| configuration.generation(rollout.generation()?));
-    let Some((rollout, generation)) = rollout.zip(generation) else { return Ok(()) };
+    let configuration = &cluster.configuration;
+    let Some((rollout, generation)) = cluster.maintenance.running().zip(cluster.rolling_generation()) else {
+        return Ok(());
+    };
     let switch = configuration.switches_endpoint(generation).then_some(&generation.settings);
     for map in [PROXY, KUBEADM, KUBELET] {
         let change = configuration.change(generation, map.fields, rollout.options.overwrite_drift);
@@ -227,7 +244,7 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
             (None, Component::ProxyConfig) => {}
             (None, _) => return Err(Interruption::Failed(format!("ConfigMap {} does not exist", map.name))),
             (Some(object), Component::ProxyConfig) => {
-                Box::pin(restart_proxy(client, &object, &change, switch, rollout.run.to_string())).await?;
+                Box::pin(restart_proxy(client, &object, &change, switch, ProxyRestart::id(rollout))).await?;
             }
             (Some(object), _) => {
                 if let Some(document) = map.changed(&object, &change)? {
@@ -261,12 +278,24 @@ async fn restart_proxy(
         let mut data = object["data"].clone();
         PROXY.changed(object, change)?.into_iter().for_each(|document| data[PROXY.key] = document.into());
         switch.map_or(Ok(()), |settings| endpoint::switch_proxy(&mut data, settings))?;
-        if data == object["data"] && change.previous.is_empty() {
+        let data_sha256 = hex::encode(Sha256::digest(data.to_string()));
+        let has_completed = |last: ProxyRestart| {
+            last.data_sha256 == data_sha256 && *label == last.run && last.previous_min_ready_seconds == min_ready
+        };
+        if data == object["data"]
+            && (change.previous.is_empty() || ProxyRestart::last(object).is_some_and(has_completed))
+        {
             return Ok(());
         }
         let (previous_data, previous_label, failure) = (object["data"].clone(), label.clone(), String::new());
-        let restart =
-            ProxyRestart { run, previous_data, previous_label, previous_min_ready_seconds: min_ready, failure };
+        let restart = ProxyRestart {
+            run,
+            data_sha256,
+            previous_data,
+            previous_label,
+            previous_min_ready_seconds: min_ready,
+            failure,
+        };
         PROXY.write(client, object, &data, Some(&restart)).await?;
         return Err(waiting("kube-proxy's ConfigMap is updated"));
     };
@@ -337,7 +366,7 @@ async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -
     let cancelled = |state: &State| {
         let cluster = state.clusters.get(id).filter(|cluster| !access::is_simulated(state, cluster))?;
         let rollout = cluster.maintenance.rollout.as_ref().filter(|rollout| rollout.cancelled)?;
-        (rollout.publication != Publication::Done).then(|| (Box::new(cluster.clone()), rollout.run.to_string()))
+        (rollout.publication != Publication::Done).then(|| (Box::new(cluster.clone()), ProxyRestart::id(rollout)))
     };
     let Some((cluster, run)) = server.store.read(cancelled) else { return Ok(()) };
     let object = find(client, &PROXY.path()).await?.unwrap_or_default();

@@ -122,6 +122,11 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     for node in inputs.control_planes().filter(|node| inputs.updates(node).any()) {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
         let why = match inputs.state.blocker(node, JobKind::UpdateControlPlane, false) {
+            Some(Blocker::Down(name, _))
+                if inputs.control_planes().any(|it| inputs.repairs(it) && it.label() == name) =>
+            {
+                continue;
+            }
             Some(Blocker::Down(name, why)) => format!("control plane {name} is down ({why}): repair or remove it"),
             Some(Blocker::Unable(name, why)) if inputs.control_planes().count() == 1 => {
                 format!("control plane {name} cannot be updated: {why}")

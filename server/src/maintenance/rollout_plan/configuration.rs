@@ -114,18 +114,39 @@ fn kubeconfig_steps(inputs: &Inputs<'_>) -> Vec<(String, u32)> {
     ]
 }
 
+/// Adds a warning to `plan` if the rollout would replace a configuration that is newer than Muster's
+/// records. It is a blocker if the cluster file is as old as those records.
+pub(super) fn check_nodes_ahead(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
+    let Some(stored) = inputs.state.clusters.get(&inputs.cluster.id) else { return };
+    let (known, desired) = (&stored.configuration, inputs.cluster.configuration.desired());
+    let is_replaced =
+        |node: &&Node| node.reported_generation() > known.desired().number && inputs.configures(node).any();
+    let names = format_names(inputs.state.nodes_ahead(stored).filter(is_replaced).map(Node::label));
+    // Without a new generation, the state machine refuses the rollout.
+    let Some(names) = names.filter(|_| desired.number != known.desired().number) else { return };
+    if known.generations().any(|it| it.settings == desired.settings) && !inputs.request.options.overwrite_drift {
+        plan.blockers.push(format!(
+            "this file is from the backup, which is older than the cluster, and would revert the configuration of \
+             {names}: apply the current cluster file, or revert them with --overwrite-drift"
+        ));
+    } else {
+        plan.warnings.push(format!(
+            "the backup is older than the cluster, so the listed changes are incomplete: this file replaces the later \
+             configuration of {names}"
+        ));
+    }
+}
+
 /// Adds a blocker to `plan` if the rollout would discard local changes, or a warning if the user
 /// allows that. The agents check again, because only they can evaluate kubeadm patches.
 pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     let desired = &inputs.cluster.configuration.desired().settings;
     let changes_patches = changes(inputs, |settings| &settings.files)
-        || changes(inputs, |settings| &settings.init.patches)
-        || changes(inputs, |settings| &settings.join.patches);
+        || changes(inputs, |settings| &settings.control_plane.patches)
+        || changes(inputs, |settings| &settings.worker.patches);
     let mut dropped: Vec<(&Node, &str, &Difference)> = Vec::new();
     for (node, place) in inputs.nodes.iter().filter_map(|node| Some((*node, node.placement()?))) {
-        let pool = inputs.cluster.spec.pool(&place.pool);
-        let has_patches =
-            pool.is_some() && !if node.ran_init() { &desired.init } else { &desired.join }.patches.is_empty();
+        let has_patches = !desired.of_role(place.role).patches.is_empty();
         let is_dropped = |it: &&Difference| {
             // An upgrade does not write the managed files.
             let is_file = it.component == Component::File;

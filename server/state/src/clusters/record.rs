@@ -91,6 +91,9 @@ pub struct Cluster {
     /// The 32-byte key with which kubeadm encrypts the `kubeadm-certs` Secret for joining
     /// control-plane nodes (`--certificate-key`). Stored encrypted.
     pub certificate_key: SealedSecret,
+    /// The key of the managed files' content hashes, sealed. It never changes, so that a fleet that is
+    /// restored from any backup recognises what the nodes run.
+    pub file_hash_key: SealedSecret,
     /// When the `kubeadm-certs` Secret was last uploaded, in Unix milliseconds. 0 if no upload uses
     /// the current kubeadm certificate key, or if the Secret is about to be deleted.
     pub certificates_uploaded_ms: u64,

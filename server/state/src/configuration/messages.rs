@@ -21,8 +21,14 @@ messages! {
     endpoint_without_generation() = "can change only together with a configuration generation that has the new endpoint";
     stage_publish() = "updating kubeadm's ConfigMaps and kube-proxy";
     publication_failed(why) = "kubeadm's ConfigMaps were not updated: {why}";
-    generations_out_of_order() = "the configuration generations must be numbered consecutively after the stored ones";
+    generations_out_of_order() = "the configuration generations must be numbered consecutively, after the stored ones";
     too_many_unfinished_generations(max) =
         "{max} configuration generations were started but not completed: apply the last working cluster file and wait for its rollout";
+    records_older_than_cluster(node) =
+        "the backup is older than the cluster, because {node} runs a later configuration: apply the current cluster file";
+    encryption_keys_unknown(node) = "the encryption keys of control plane {node} are unknown: approve it again, or remove it";
+    encryption_keys_differ(node) =
+        "the node would get other encryption keys than control plane {node} has: apply the cluster file, and wait for its rollout";
+    secret_file_hash_key(cluster) = "the key that hashes the managed files of cluster {cluster}";
     secret_managed_files(number, cluster) = "the managed files of generation {number} of cluster {cluster}";
 }

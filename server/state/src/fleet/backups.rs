@@ -19,7 +19,7 @@ pub struct Backups {
     pub schedules: BTreeMap<u64, BackupSchedule>,
     /// When the first of the current schedules was recorded, in Unix milliseconds.
     pub enabled_ms: u64,
-    /// The number of times that users have requested a backup.
+    /// The number of times that a user or a rollout has requested a backup.
     pub requested: u64,
     /// The number of requests that were followed by a finished attempt.
     pub answered: u64,
@@ -70,6 +70,16 @@ impl State {
         voters.map(|server| (server.id, self.backups.schedules.get(&server.id)))
     }
 
+    /// Asks the leader to take a backup now. Returns `false` if no voter has a backup schedule.
+    pub(crate) fn request_backup(&mut self) -> bool {
+        let is_scheduled = self.backup_schedules().any(|(_, schedule)| schedule.is_some());
+        if is_scheduled {
+            self.backups.requested += 1;
+            self.changes.push(Change::Fleet);
+        }
+        is_scheduled
+    }
+
     /// Checks whether no complete backup has succeeded for 3 intervals. Returns `None` if no voter has a
     /// backup schedule.
     pub fn are_backups_overdue(&self, now_ms: u64) -> Option<bool> {
@@ -114,11 +124,9 @@ pub struct RequestBackup {}
 
 impl RequestBackup {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
-        if state.backup_schedules().all(|(_, schedule)| schedule.is_none()) {
+        if !state.request_backup() {
             return Err(Refusal::Fleet(msg::no_backup_destination()));
         }
-        state.backups.requested += 1;
-        state.changes.push(Change::Fleet);
         Ok(state.backups.requested)
     }
 }

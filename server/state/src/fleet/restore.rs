@@ -148,6 +148,8 @@ impl State {
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = invalidated_identity(&node.identity);
             (node.attached, node.probed_ms) = (None, None);
+            // What the node runs is unknown until it reports again.
+            node.preflight.iter_mut().for_each(|report| report.generation = 0);
             // The disk may have been installed after the backup.
             node.install.wipe = None;
             node.withdraw_jobs(|_| true, msg::job_fleet_restored(), self.now_ms);

@@ -34,6 +34,8 @@ pub enum SecretName {
     SnapshotKey(ClusterId, String),
     /// The copy of a generation's managed files that is retained for etcd snapshots.
     SnapshotFiles(ClusterId, u64),
+    /// The key of the content hashes of a cluster's managed files.
+    FileHashKey(ClusterId),
 }
 
 impl fmt::Display for SecretName {
@@ -54,6 +56,7 @@ impl ToMessage for SecretName {
             Self::ManagedFiles(cluster, number) => msg::secret_managed_files(&number, &cluster),
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
             Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
+            Self::FileHashKey(cluster) => msg::secret_file_hash_key(&cluster),
         }
     }
 }
@@ -70,7 +73,10 @@ impl State {
             let credentials = cluster.credentials.iter();
             let credentials = credentials.map(move |given| (SecretName::Credentials(id()), &given.secret));
             let manifests = cluster.manifests.iter().map(move |given| (SecretName::Manifests(id()), &given.secret));
-            let certificate_key = [(SecretName::CertificateKey(id()), &cluster.certificate_key)];
+            let own = [
+                (SecretName::CertificateKey(id()), &cluster.certificate_key),
+                (SecretName::FileHashKey(id()), &cluster.file_hash_key),
+            ];
             let snapshots = cluster.snapshots.keys();
             let snapshots = snapshots.map(move |key| (SecretName::SnapshotKey(id(), key.id.clone()), &key.secret));
             let retained = cluster.snapshots.generations.iter();
@@ -80,7 +86,7 @@ impl State {
             let files = cluster.configuration.generations();
             let files =
                 files.filter_map(move |it| Some((SecretName::ManagedFiles(id(), it.number), it.files.as_ref()?)));
-            keys.chain(certificate_key).chain(credentials).chain(manifests).chain(files).chain(snapshots)
+            keys.chain(own).chain(credentials).chain(manifests).chain(files).chain(snapshots)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -109,6 +115,7 @@ impl State {
             SecretName::FleetKey(role) => self.fleet.as_mut()?.keys.get_mut(role),
             SecretName::ClusterKey(cluster, name) => self.clusters.get_mut(cluster)?.keys.get_mut(name),
             SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
+            SecretName::FileHashKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.file_hash_key),
             SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
             SecretName::Manifests(cluster) => Some(&mut self.clusters.get_mut(cluster)?.manifests.as_mut()?.secret),
             SecretName::ManagedFiles(cluster, number) => {

@@ -117,7 +117,9 @@ impl State {
         }
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
-            true => why_down(other).or_else(|| other.why_not_back()).map(|why| Blocker::Down(other.label(), why)),
+            true => why_down_except(other, node.stopped_pods())
+                .or_else(|| other.why_not_back())
+                .map(|why| Blocker::Down(other.label(), why)),
             // No node joins etcd until this one is back, so it must not wait for joining nodes.
             false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Blocker::Joining(other.label())),
         });
@@ -159,6 +161,12 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
 /// Returns why a joined control-plane node counts as down, or `None` if it is up. A NotReady Node
 /// alone does not mean down, because static Pods run without a network plugin.
 pub(crate) fn why_down(node: &Node) -> Option<Message> {
+    why_down_except(node, &[])
+}
+
+/// Like [`why_down`], but ignores the static Pods in `ignored`. A component that is stopped on 2 nodes
+/// must not make each block the other's fix.
+fn why_down_except(node: &Node, ignored: &[String]) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
         return Some(msg::locked_or_unverified());
     }
@@ -168,6 +176,6 @@ pub(crate) fn why_down(node: &Node) -> Option<Message> {
     if node.lacks_kubelet() || lost_membership(node).is_some() {
         return Some(msg::kubelet_not_running());
     }
-    let stopped = node.preflight.as_ref()?.stopped_pods.first()?;
+    let stopped = node.preflight.as_ref()?.stopped_pods.iter().find(|pod| !ignored.contains(pod))?;
     Some(msg::static_pod_not_running(&claim::word(stopped)))
 }

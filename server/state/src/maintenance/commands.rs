@@ -3,6 +3,7 @@
 pub(crate) mod advance_maintenance;
 pub(crate) mod check_update;
 pub(crate) mod maintain_nodes;
+pub(crate) mod record_automatic_plan;
 pub(crate) mod record_key_check;
 pub(crate) mod start_rollout;
 
@@ -95,6 +96,7 @@ impl ControlMaintenance {
                     .into_iter()
                     .for_each(|it| it.leave_upgrade(msg::cancelled(), context.now_ms));
             }
+            state.request_backup();
         } else {
             record.paused = self.action == MaintenanceAction::Pause;
         }

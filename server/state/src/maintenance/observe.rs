@@ -50,6 +50,17 @@ impl Node {
         Needs { fetch, etcd: false, control_plane, kubeconfigs, kubelet }
     }
 
+    /// Checks whether an upgrade to `version` would downgrade the node. A backup can hold an upgrade
+    /// that others have followed since.
+    fn runs_later_than(&self, version: Option<VersionNumbers>) -> bool {
+        let Some(report) = &self.preflight else { return false };
+        if self.is_control_plane() {
+            VersionNumbers::of(&report.api_server_version) > version
+        } else {
+            VersionNumbers::of(&report.kubelet_version) > version && self.runs_at_least(version)
+        }
+    }
+
     /// Returns the jobs that the node still needs to reach `version`, the Kubernetes version being
     /// rolled out.
     fn needs(&self, upgrade: &Rollout, version: Option<VersionNumbers>) -> Needs {
@@ -62,7 +73,7 @@ impl Node {
         // During the node's turn, the new kubelet may be installed but not running yet.
         let is_in_turn = self.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Update);
         let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_turn;
-        if is_left_out || was_there || !lacks(JobKind::UpdateKubelet) {
+        if is_left_out || was_there || self.runs_later_than(version) || !lacks(JobKind::UpdateKubelet) {
             return Needs::default();
         }
         let is_old_member = |name: &String| self.placement().is_some_and(|place| place.name.as_str() == name);
@@ -119,6 +130,7 @@ impl State {
         };
         View {
             stage: record.stage(),
+            has_node_ahead: upgrade.is_some() && self.nodes_ahead(cluster).next().is_some(),
             paused: record.paused || cluster.safety_pause().is_some(),
             in_hours: upgrade.is_some_and(|upgrade| upgrade.options.any_hour)
                 || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
@@ -166,7 +178,15 @@ impl State {
         let is_back = |turn: &Turn| {
             let is_ready = record.round_started_ms >= turn.step_ms && !is_unavailable;
             let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(turn.step_ms, None);
-            turn.step == Step::Returning && able && node.counts_as_ready() && is_ready && (!control_plane || is_well())
+            // If the reboot has not restored the API, it must not hold up the repair of other nodes.
+            let was_in_vain = || {
+                turn.purpose == Purpose::Reboot
+                    && turn.step_ms + TRUSTED_MS <= now_ms
+                    && self.is_api_down(cluster, node)
+            };
+            turn.step == Step::Returning
+                && able
+                && ((node.counts_as_ready() && is_ready && (!control_plane || is_well())) || was_in_vain())
         };
         // A drain round also shows whether a machine is Ready after its reboot.
         let is_round_due = |turn: &Turn| {
@@ -207,6 +227,7 @@ impl State {
             is_back: turn.is_some_and(is_back),
             job: node.maintenance_job().map(|job| job.kind),
             failed: own.failure.is_some(),
+            recovery: self.recovery(cluster, node, now_ms),
             leaving: self.leaving(cluster, node, now_ms),
         }
     }

@@ -3,14 +3,15 @@
 //!
 //! It enforces these rules:
 //!
-//! - Only one control-plane node is stopped at a time.
+//! - Only one control-plane node is stopped at a time. Components that are already down are repaired
+//!   first, also while others are down.
 //! - No worker is taken down while its pool is at its limit of unavailable nodes.
 //! - No kubelet is upgraded until all API servers have been upgraded.
 //! - No control-plane node is restarted while a drain is making progress, and no drain starts until
 //!   the cluster gate holds again.
 
 use super::record::{Purpose, Stage, Step};
-use super::{Etcd, Leaving, Machine, Move, Needs, Plan, View, Wait};
+use super::{Etcd, Leaving, Machine, Move, Needs, Plan, Recovery, View, Wait};
 use crate::record::JobKind;
 
 /// The planner's counters for one pool.
@@ -51,10 +52,11 @@ pub fn plan(view: &View) -> Plan {
     let mut planner = Planner::new(view);
     // Watch the Leases even before anything waits for them, so that the wait overlaps with others.
     planner.plan.round = !view.leases_renewed;
+    let is_recovering = planner.recover();
     (0..view.machines.len()).for_each(|at| planner.continue_machine(at));
-    view.stage.into_iter().for_each(|stage| planner.upgrade(stage));
+    view.stage.into_iter().filter(|_| !is_recovering).for_each(|stage| planner.upgrade(stage));
     // When an upgrade ends, skipped machines count against their budgets again.
-    if !planner.plan.moves.contains(&Move::EndVersion) {
+    if !is_recovering && !planner.plan.moves.contains(&Move::EndVersion) {
         planner.begin_turns();
     }
     planner.plan.waits.sort_unstable();
@@ -174,10 +176,39 @@ impl<'a> Planner<'a> {
         self.plan.moves.push(Move::Open(at, kind));
     }
 
+    /// Plans the repair or reboot of one control plane that is down. Returns `true` if any needs one,
+    /// in which case nothing else starts.
+    fn recover(&mut self) -> bool {
+        let pending = self.machines().filter_map(|(at, it)| Some((at, it, it.recovery?)));
+        let mut is_pending = false;
+        for (at, machine, (recovery, must_wait)) in pending {
+            is_pending = true;
+            let ignores_pause = recovery == Recovery::Reboot && machine.asked.is_some_and(|asked| asked.now);
+            if machine.job.is_some() || machine.failed {
+                continue;
+            } else if self.view.paused && !ignores_pause {
+                self.wait(Wait::Paused);
+            } else if must_wait || self.restarts {
+                self.wait(Wait::Recovery(at));
+            } else {
+                (self.restarts, self.moved[at]) = (true, true);
+                self.stopped.push(at);
+                self.plan.moves.push(match recovery {
+                    Recovery::Repair => Move::Open(at, JobKind::RepairControlPlane),
+                    Recovery::Reboot => Move::RebootUndrained(at),
+                });
+            }
+        }
+        is_pending
+    }
+
     /// Continues the maintenance that has already started on one machine.
     fn continue_machine(&mut self, at: usize) {
         let machine = &self.view.machines[at];
         self.plan.round |= machine.round_due;
+        if self.moved[at] {
+            return;
+        }
         if machine.failed {
             self.wait(Wait::Failed(at));
         } else if machine.job.is_some() {
@@ -223,6 +254,9 @@ impl<'a> Planner<'a> {
 
     fn upgrade(&mut self, stage: Stage) {
         let view = self.view;
+        if view.has_node_ahead {
+            return self.wait(Wait::NodeAhead);
+        }
         // A machine that joins later downloads immediately, regardless of the stage.
         for (at, _) in self.machines().filter(|(_, it)| stage > Stage::Check && it.needs.fetch && !it.is_at_work()) {
             if view.paused { self.wait(Wait::Paused) } else { self.open(at, JobKind::PrepareUpdate) }
@@ -344,6 +378,7 @@ impl<'a> Planner<'a> {
             }
         }
         let upgrades = view.stage == Some(Stage::Kubelets)
+            && !view.has_node_ahead
             && view.machines.iter().all(|it| !it.needs.control_plane && !it.needs.kubeconfigs);
         for (at, machine) in self.machines().filter(|(_, it)| is_free(it) && it.asked.is_none()) {
             if upgrades && machine.needs.kubelet && !machine.needs.fetch && self.may_begin(true) {

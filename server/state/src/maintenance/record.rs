@@ -59,6 +59,31 @@ pub struct ClusterMaintenance {
     /// Why the leader could not delete a Node. Empty if its last attempt had no problem.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub deletion_problem: Message,
+    /// What blocked the last plan to update outdated nodes automatically. Empty if nothing did.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub automatic_blocker: String,
+    /// The comparison of the Nodes' cordons with the records that is due after a restore.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub cordon_check: Option<CordonCheck>,
+}
+
+/// A pending comparison of the Nodes' cordons with the records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CordonCheck {
+    /// Which side was restored, and is corrected.
+    pub restored: Restored,
+    /// Only a list of the Nodes that began at or after this time counts.
+    pub since_ms: u64,
+}
+
+/// What a restore has returned to an earlier time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Restored {
+    /// The cluster's objects.
+    Cluster,
+    /// Muster's records.
+    Records,
 }
 
 /// The state of the cluster-wide health checks that must pass before maintenance continues.
@@ -298,6 +323,10 @@ pub struct MaintenanceRequest {
     /// Whether to start immediately, even if the cluster is paused, another machine has failed, or
     /// the pool's limit of unavailable nodes is reached.
     pub now: bool,
+    /// Whether this is the reboot of a control plane that was requested while the API was down. For as
+    /// long as it stays down, the node needs no drain.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub skips_drain: bool,
 }
 
 /// The reason why a machine is drained.

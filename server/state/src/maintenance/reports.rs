@@ -8,7 +8,7 @@ use muster_cluster::{
     },
 };
 
-use super::record::{Purpose, Step, Turn};
+use super::record::{Purpose, Restored, Step, Turn};
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
     message::{Message, msg},
@@ -62,7 +62,13 @@ impl State {
                 upgrade.survey_from_ms = now_ms;
             }
         }
-        if matches!(job.kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane | JobKind::UpdateKubeconfigs) {
+        if matches!(
+            job.kind,
+            JobKind::UpgradeEtcd
+                | JobKind::UpdateControlPlane
+                | JobKind::UpdateKubeconfigs
+                | JobKind::RepairControlPlane
+        ) {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
             self.node_event(false, Reason::JobDone, text, &job.node);
         }
@@ -85,6 +91,10 @@ impl State {
             Some(_) | None => {}
         }
         self.node_event(true, Reason::MaintenanceFailed, why, id);
+        // The rollout may stay stopped for long, with some nodes already changed.
+        if is_upgraded {
+            self.request_backup();
+        }
     }
 
     /// Retries the node's failed maintenance job or drain, without resetting the node.
@@ -162,6 +172,7 @@ impl State {
             let lifted = found.uncordoned.contains(name).then(|| found.still_cordoned.contains(name));
             covered(self, name).into_iter().for_each(|node| self.note_uncordon(&node, lifted));
         }
+        self.note_cordons(id, found, started_ms);
         // A node in maintenance already counts against the budget, and a cordon must not keep its reboot from completing.
         let has_turn = |id: NodeId| self.nodes.get(&id).is_some_and(|node| node.maintenance.turn.is_some());
         let cordoned = found.cordoned_by_others.iter().filter(|name| !known(self, name).is_some_and(has_turn));
@@ -269,6 +280,9 @@ impl State {
             self.changes.push(Change::Node(node.id.clone()));
         }
         with_removals.iter().for_each(|cluster| self.refresh_cluster(cluster));
+        for id in self.clusters.keys().cloned().collect::<Vec<ClusterId>>() {
+            self.request_cordon_check(&id, Restored::Records);
+        }
     }
 
     /// Requires etcd to be inspected again, because a member has joined.

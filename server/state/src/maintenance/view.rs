@@ -17,6 +17,8 @@ pub struct View {
     /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
     /// control planes yet.
     pub awaits_virtual_ip: bool,
+    /// Whether a node runs a later configuration than the records know, which stops the rollout.
+    pub has_node_ahead: bool,
     /// Whether a user or Muster has paused the cluster's maintenance.
     pub paused: bool,
     /// Whether the current time is within one of the cluster's maintenance windows.
@@ -125,8 +127,19 @@ pub struct Machine {
     pub job: Option<JobKind>,
     /// Whether the machine's last maintenance job failed.
     pub failed: bool,
+    /// The work that may bring this control plane back, and whether it must wait.
+    pub recovery: Option<(Recovery, bool)>,
     /// The state of the machine's removal, if a user has requested one.
     pub leaving: Option<Leaving>,
+}
+
+/// Work on a control plane that is down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    /// The job `repair-control-plane`.
+    Repair,
+    /// A reboot without a drain, which a user has requested while the API is down.
+    Reboot,
 }
 
 /// The planner's summary of a machine's removal.
@@ -179,6 +192,8 @@ pub enum Move {
     Begin(usize, Purpose),
     /// The machine is drained again before its upgrade or reboot, because it may have new Pods.
     DrainAgain(usize),
+    /// The control plane reboots without a drain.
+    RebootUndrained(usize),
     /// The machine is back from its reboot.
     Return(usize),
     /// The machine's removal takes its next step.
@@ -195,6 +210,8 @@ pub enum Wait {
     PublicationFailed,
     /// etcd is too old for Muster to upgrade it to a compatible version.
     EtcdTooOld,
+    /// A node runs a later configuration than the records know.
+    NodeAhead,
     /// A user or Muster has paused the cluster's maintenance.
     Paused,
     /// The current time is outside the cluster's maintenance windows.
@@ -205,6 +222,8 @@ pub enum Wait {
     Unable(usize),
     /// The control-plane node cannot be stopped while another one is down or busy.
     Hindered(usize),
+    /// The control plane's repair or reboot waits for another control plane, or for etcd's quorum.
+    Recovery(usize),
     /// An unhealthy cluster condition blocks the machine's maintenance.
     Unhealthy(usize),
     /// The machine still has Pods to evict.

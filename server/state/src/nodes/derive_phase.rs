@@ -146,7 +146,7 @@ impl State {
             return (Phase::Preflight, text);
         }
         if node.is_control_plane()
-            && let Some(why) = self.clusters.get(cluster).and_then(crate::record::Cluster::why_control_planes_wait)
+            && let Some(why) = self.clusters.get(cluster).and_then(|it| self.why_control_planes_wait(it))
         {
             return (Phase::WaitingForToken, why);
         }

@@ -110,7 +110,7 @@ impl State {
         }
         let Some(replacement) = removal.replacement.as_ref().filter(|_| !removal.is_final) else { return Ok(()) };
         let Some(machine) = self.nodes.get(&replacement.node) else { return Err(msg::replacement_gone(&node.label())) };
-        if let Some(why) = cluster.why_control_planes_wait() {
+        if let Some(why) = self.why_control_planes_wait(cluster) {
             return Err(msg::replacement_not_ready(&machine.label(), &why));
         }
         let is_ready = match replacement.approval {

@@ -172,8 +172,9 @@ impl StartRemoval {
         };
         let (cluster, machine) = (state.cluster(&place.cluster)?, state.node(&given.node)?);
         let earlier = old.maintenance.removal.as_ref().and_then(|removal| removal.replacement.as_ref());
-        let delay =
-            cluster.why_control_planes_wait().or(cluster.maintenance.running().map(|_| msg::waiting_for_upgrade()));
+        let delay = state
+            .why_control_planes_wait(cluster)
+            .or(cluster.maintenance.running().map(|_| msg::waiting_for_upgrade()));
         if let Some(earlier) = earlier.and_then(|earlier| state.nodes.get(&earlier.node)) {
             return Err(refusal(old, &msg::already_being_replaced(&earlier.label())));
         } else if !cluster.workers_only.is_empty() {

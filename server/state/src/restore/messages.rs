@@ -34,6 +34,8 @@ messages! {
     restore_preparing(name) = "{name} is verifying the snapshot";
     restore_stopping(names) = "stopping the old control planes: {names}";
     restore_starting(name) = "{name} is starting the restored control plane";
+    restore_checking_cordons() = "cordoning the drained nodes again, and removing the snapshot's other cordons";
+    restore_cordons_pending() = "some Nodes do not have the cordon that `muster get nodes` shows yet";
     restore_waits_for_api() = "waiting for Muster to connect to the restored API server";
     restore_deleting_node(name) = "deleting the stale Node {name}";
     restore_restarting_kubelet(name) = "restarting the kubelet of {name}, which joined after the snapshot";

@@ -5,6 +5,7 @@ use muster_cluster::{claim, configuration::difference::Component};
 use super::RestoreAction;
 use crate::{
     Change, ClusterId, NodeId, NodeName, PauseReason, Reason, State,
+    maintenance::record::Restored,
     message::{Message, msg},
     record::{
         Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, ManifestsOutcome, Node, Restore, RestoreStage,
@@ -175,6 +176,9 @@ impl State {
             // The summary names the directories to which the data was moved.
             let text = msg::detail(&msg::control_plane_stopped(), &job.evidence.message);
             self.node_event(false, Reason::RestoreAdvanced, text, &job.node);
+        } else if job.kind == JobKind::RestartKubelet {
+            // The kubelet has registered a new Node, which has no cordon.
+            self.request_cordon_check(id, Restored::Cluster);
         }
         self.refresh_cluster(id);
     }
@@ -188,7 +192,8 @@ impl State {
         (cluster.etcd, cluster.link, cluster.rbac_installed) = (None, None, false);
         (cluster.certificates_uploaded_ms, cluster.snapshots.failures) = (0, 0);
         cluster.health = Default::default();
-        cluster.maintenance.gate = Default::default();
+        // A pending check would copy the snapshot's cordons into the records.
+        (cluster.maintenance.gate, cluster.maintenance.cordon_check) = Default::default();
         cluster.drift.settings.changed_ms = now_ms;
         cluster.configuration.config_map_drift.clear();
         if let Some(manifests) = cluster.manifests.as_mut().filter(|it| it.since_ms >= snapshot.taken_ms) {
@@ -231,6 +236,7 @@ impl State {
             self.open_restore_job(id, &node, JobKind::RestartKubelet);
         }
         self.delete_stale_nodes(id, stale);
+        self.request_cordon_check(id, Restored::Cluster);
         self.restore_mut(id).into_iter().for_each(|restore| restore.holds_joins = has_own_keys || has_own_flags);
     }
 

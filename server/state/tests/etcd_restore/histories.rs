@@ -14,7 +14,7 @@ use muster_state::{
 };
 use proptest::{prelude::*, test_runner::RngSeed};
 
-use super::{c1, cluster, connect, disconnect, id, link_up, on, restore, with_snapshot};
+use super::{c1, cluster, connect, cordon_check, disconnect, id, link_up, on, restore, with_snapshot};
 use crate::properties::pick;
 use crate::snapshots;
 use crate::world::{World, driver};
@@ -105,6 +105,7 @@ impl Model {
         commands.push(AdvanceRestore { cluster: c1() }.into());
         let connects = driver::has_api(&self.world.state, &c1()) && !cluster(&self.world).is_connected();
         commands.extend(connects.then(|| link_up().into()));
+        commands.extend(cordon_check(&self.world).map(Command::from));
         let gone = cluster(&self.world).nodes_to_delete.clone();
         if !gone.is_empty() && cluster(&self.world).is_connected() {
             commands.push(RecordNodeDeletion { cluster: c1(), gone, problem: String::new() }.into());

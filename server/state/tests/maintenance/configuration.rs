@@ -21,7 +21,7 @@ pub(super) fn with_verbosity(level: u8) -> ClusterSpec {
 }
 
 /// Returns the cluster's initial spec with a kubelet setting for one pool.
-fn with_max_pods(pool: &str, pods: u8) -> ClusterSpec {
+pub(super) fn with_max_pods(pool: &str, pods: u8) -> ClusterSpec {
     let mut spec = world::spec("c1");
     spec.pools.iter_mut().find(|it| it.name == pool).unwrap().kubelet = json!({ "maxPods": pods });
     spec
@@ -45,7 +45,7 @@ impl Fleet {
         }
     }
 
-    fn roll_out(&mut self, specs: &[ClusterSpec]) {
+    pub(super) fn roll_out(&mut self, specs: &[ClusterSpec]) {
         self.world.done(self.update(specs));
     }
 
@@ -204,6 +204,11 @@ fn node_with_an_outdated_configuration_is_updated_automatically_but_only_once() 
     fleet.take_jobs();
     fleet.join_outdated_worker(7);
     assert_eq!(fleet.reason(), "NodesOutdated");
+    fleet.blockers = vec!["local changes".into()];
+    fleet.run();
+    let condition = fleet.world.state.configuration_condition(fleet.cluster());
+    assert!(fleet.take_jobs().is_empty() && condition.message.ends_with("blocked: local changes"), "{condition:?}");
+    fleet.blockers.clear();
     fleet.run();
     assert_eq!((fleet.take_jobs(), fleet.reason().as_str()), (pass(&[7], UpdateKubelet, 2), "Applied"));
     // The update had no effect.

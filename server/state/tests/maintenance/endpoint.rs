@@ -40,13 +40,13 @@ fn nodes_switch_without_drains_after_all_certificates_have_the_name_and_all_node
     fleet.move_endpoint(&old, NEXT, true);
     let job = fleet.run_to(&id(5), UpdateKubeconfigs);
     assert_eq!(fleet.cluster().endpoint(), old);
-    assert!(fleet.cluster().why_control_planes_wait().is_some());
+    assert!(fleet.world.state.why_control_planes_wait(fleet.cluster()).is_some());
     fleet.execute(&job);
     fleet.run();
     let expected = [pass(&[1, 2, 3], UpdateControlPlane, 2), pass(&[1, 2, 3, 4, 5], UpdateKubeconfigs, 3)];
     assert_eq!(fleet.take_jobs(), expected.concat());
     assert_eq!((fleet.cluster().endpoint(), fleet.reason().as_str()), (NEXT, "Applied"));
-    assert_eq!(fleet.cluster().why_control_planes_wait(), None);
+    assert_eq!(fleet.world.state.why_control_planes_wait(fleet.cluster()), None);
     assert!(fleet.cluster().configuration.published.settings.certifies(&old));
 }
 
@@ -71,11 +71,14 @@ fn reverting_a_cancelled_change_switches_back_only_the_nodes_that_had_switched()
     fleet.run();
     fleet.take_jobs();
     assert_eq!(fleet.cluster().endpoint(), old);
-    assert!(fleet.cluster().why_control_planes_wait().is_some());
+    assert!(fleet.world.state.why_control_planes_wait(fleet.cluster()).is_some());
     fleet.move_endpoint(NEXT, &old, false);
     fleet.run();
     assert_eq!(fleet.take_jobs(), pass(&[1, 2], UpdateKubeconfigs, 4));
-    assert_eq!((fleet.reason().as_str(), fleet.cluster().why_control_planes_wait()), ("Applied", None));
+    assert_eq!(
+        (fleet.reason().as_str(), fleet.world.state.why_control_planes_wait(fleet.cluster())),
+        ("Applied", None)
+    );
 }
 
 #[test]

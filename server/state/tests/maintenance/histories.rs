@@ -328,6 +328,7 @@ impl History {
                 machine.turn = machine.turn.map(|(purpose, _)| (purpose, Step::Draining));
             }
             Move::Return(at) => self.finish(at),
+            Move::RebootUndrained(_) => panic!("the API is never down"),
             // An empty machine takes its place, so that the indexes of the other moves stay valid.
             Move::Remove(at) => {
                 let Machine { pool, control_plane, leaving, upgraded, needs, .. } = self.view.machines[at];

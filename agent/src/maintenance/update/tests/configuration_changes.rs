@@ -16,7 +16,7 @@ use crate::maintenance::update::transaction::PREVIOUS;
 use crate::preflight::Preflight;
 
 pub(super) const POLICY: &str = "/etc/kubernetes/files/policy.yaml";
-const KEYS: &str = "/etc/kubernetes/files/keys.yaml";
+pub(super) const KEYS: &str = "/etc/kubernetes/files/keys.yaml";
 
 /// One generation of a node's configuration.
 #[derive(Clone, Default)]
@@ -31,6 +31,7 @@ pub(super) struct Generation {
     pub(super) files: Vec<(&'static str, String)>,
     pub(super) overwrite_drift: bool,
     pub(super) cleared_keys: Vec<Key>,
+    pub(super) force: bool,
 }
 
 impl Generation {
@@ -47,7 +48,7 @@ impl Generation {
         Self { files: vec![(POLICY, policy.to_owned())], ..Self::with_flag(number, "audit-policy-file", POLICY) }
     }
 
-    fn with_keys(number: u64, providers: &[&str]) -> Self {
+    pub(super) fn with_keys(number: u64, providers: &[&str]) -> Self {
         Self { files: vec![(KEYS, mk_keys(providers))], ..Self::with_flag(number, "encryption-provider-config", KEYS) }
     }
 
@@ -82,12 +83,19 @@ impl Generation {
         let payload = Payload { files: files.collect(), ..Payload::default() };
         let (generation, overwrite_drift) = (self.number, self.overwrite_drift);
         let cleared_keys = self.cleared_keys.clone();
-        let target = Target { generation, overwrite_drift, cleared_keys, control_plane: true, ..Target::default() };
+        let target = Target {
+            generation,
+            overwrite_drift,
+            cleared_keys,
+            force: self.force,
+            control_plane: true,
+            ..Target::default()
+        };
         Box::pin(execute_with(host, kind, &target, payload)).await
     }
 }
 
-fn mk_keys(providers: &[&str]) -> String {
+pub(super) fn mk_keys(providers: &[&str]) -> String {
     let provider = |name: &&str| match *name {
         "identity" => json!({ "identity": {} }),
         _ => json!({ "secretbox": { "keys": [{ "name": name, "secret": format!("{}=", "A".repeat(43)) }] } }),

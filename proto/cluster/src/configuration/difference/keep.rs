@@ -52,7 +52,7 @@ impl Difference {
 
     /// Checks whether `settings` deliver a kubeadm patch for the component.
     fn may_be_patched(&self, settings: &Settings) -> bool {
-        let directories = [&settings.init.patches, &settings.join.patches];
+        let directories = [&settings.control_plane.patches, &settings.worker.patches];
         let prefixes = directories.map(|it| format!("{}/{}", it.trim_end_matches('/'), self.component));
         self.component != Component::File
             && settings.files.iter().any(|file| prefixes.iter().any(|prefix| file.path.starts_with(prefix.as_str())))

@@ -8,14 +8,14 @@ use muster_kubeadm::rollout::effect;
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
     State,
-    command::{KeyCheck, StartRollout, UpdateCluster},
+    command::{StartRollout, UpdateCluster},
     record::{Cluster, ClusterSpec},
 };
 
 use crate::{
     clusters::spec,
     context::{OperationError, Server},
-    maintenance::{api, cluster_version, kubernetes::encryption, rollout_plan},
+    maintenance::{api, cluster_version, kubernetes::plan::inspect_and_plan, rollout_plan},
     store::ProposeError,
 };
 
@@ -73,20 +73,14 @@ pub(super) async fn plan(
         return Ok(None);
     }
     let is_running = start.is_running(&cluster);
-    // The rollout scans again before each removal. This scan only refuses the file early.
-    let keys_in_use = match Box::pin(encryption::check_unused(server, &cluster, removed_keys)).await {
-        KeyCheck::Cleared(_) => None,
-        KeyCheck::Refused(why) | KeyCheck::Unknown(why) => Some(why),
-    };
-    let mut plan = if is_preview {
+    let plan = if is_preview {
         let now_ms = server.store.now_ms();
         let mut plan = server.store.read(|state| rollout_plan::plan(state, &cluster, &start, now_ms));
         plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
         plan
     } else {
-        Box::pin(api::inspect_and_plan(server, cluster, &start)).await
+        Box::pin(inspect_and_plan(server, cluster, &start, removed_keys)).await
     };
-    plan.blockers.extend(keys_in_use);
     if !dry_run && !plan.blockers.is_empty() {
         return Err(OperationError::FailedPrecondition(plan.blockers.join("; ")));
     } else if plan.unchanged && !is_running && plan.blockers.is_empty() {

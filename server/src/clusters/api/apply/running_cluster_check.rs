@@ -7,10 +7,13 @@ use muster_state::{
 };
 
 use super::impact::{format_names, has_nodes};
-use crate::{context::OperationError, maintenance::cluster_version};
+use crate::{
+    context::OperationError,
+    maintenance::{cluster_version, generations::NextGenerations},
+};
 
 /// Checks that the cluster's spec can be changed to `new`. Returns notes for the user.
-/// `has_generation` is `true` if `new` changes a setting or a managed file on the nodes.
+/// `next` holds the generations that `new` needs.
 ///
 /// Set `already_applied` if the user has reconfigured the cluster by hand. Changes that Muster
 /// cannot roll out are then accepted.
@@ -23,12 +26,13 @@ pub(super) fn check(
     state: &State,
     cluster: &Cluster,
     new: &ClusterSpec,
-    has_generation: bool,
+    next: &NextGenerations,
     already_applied: bool,
 ) -> Result<Vec<String>, OperationError> {
     let immutable = rollout::immutable_changes(&cluster.spec, new, &|pool| has_nodes(state, cluster, pool));
     if !cluster.initialised {
-        let misses_init = has_generation || !immutable.is_empty() || cluster.spec.kubernetes != new.kubernetes;
+        let misses_init =
+            !next.generations.is_empty() || !immutable.is_empty() || cluster.spec.kubernetes != new.kubernetes;
         return match initialising_node(state, cluster).filter(|_| misses_init) {
             Some(node) => Err(OperationError::FailedPrecondition(format!(
                 "kubeadm init has started on {node} with the previous settings: apply the file again after it \
@@ -47,7 +51,7 @@ pub(super) fn check(
         );
         return Err(OperationError::invalid("spec", problem));
     }
-    if !already_applied {
+    if !already_applied && !next.is_running {
         rollout::check_service_account_tokens(&cluster.spec, new)
             .map_err(|problem| OperationError::invalid("spec.kubeadm.cluster.apiServer.extraArgs", problem))?;
     }
@@ -90,8 +94,11 @@ mod tests {
             let init = Job { state: step, ..Job::steps(&id, &[JobKind::Init], 0).remove(0) };
             state.nodes.get_mut(&id).unwrap().steps = vec![init];
             let cases = [(&tuned, true), (&bumped, false), (&scaled, false)];
-            let refused =
-                cases.map(|(new, has_generation)| check(&state, &cluster, new, has_generation, false).is_err());
+            let refused = cases.map(|(new, has_generation)| {
+                let generations = Vec::from_iter(has_generation.then(|| cluster.configuration.published.clone()));
+                check(&state, &cluster, new, &NextGenerations { generations, ..NextGenerations::default() }, false)
+                    .is_err()
+            });
             assert_eq!(refused, [is_frozen, is_frozen, false]);
         }
     }

@@ -34,6 +34,8 @@ pub struct CreateCluster {
     pub keys: BTreeMap<String, SealedSecret>,
     /// The cluster's initial kubeadm certificate key, sealed.
     pub certificate_key: SealedSecret,
+    /// See [`Cluster::file_hash_key`].
+    pub file_hash_key: SealedSecret,
     /// The public ID and sealed secret of the bootstrap token that `kubeadm init` creates.
     pub first_token: Option<(TokenId, SealedSecret)>,
     /// The lifetime of `first_token` in milliseconds, counted from `kubeadm init`.
@@ -87,6 +89,7 @@ impl CreateCluster {
             service_account_public: self.service_account_public,
             keys: self.keys,
             certificate_key: self.certificate_key,
+            file_hash_key: self.file_hash_key,
             certificates_uploaded_ms: 0,
             certificates_ending: false,
             first_token,
@@ -128,7 +131,8 @@ impl CreateCluster {
         state.check_node_tokens(&self.spec, &self.tokens)?;
         let token_secret = self.first_token.as_ref().map(|(_, secret)| secret);
         let credentials = self.credentials.as_ref().map(|credentials| &credentials.secret);
-        state.check_sealed(self.keys.values().chain([&self.certificate_key]).chain(token_secret).chain(credentials))?;
+        let keys = self.keys.values().chain([&self.certificate_key, &self.file_hash_key]);
+        state.check_sealed(keys.chain(token_secret).chain(credentials))?;
         if let Some((token, _)) = &self.first_token
             && state.bootstrap_tokens.contains_key(token)
         {

@@ -47,7 +47,8 @@ impl UpdateCluster {
         let Some(cluster) = state.clusters.get(&self.id) else { return target };
         let stored = &cluster.configuration.desired().settings.files;
         let files = self.generations.last().into_iter().flat_map(|generation| &generation.settings.files);
-        let files = files.filter(|new| !stored.iter().any(|old| old.path == new.path && old.revision == new.revision));
+        let files =
+            files.filter(|new| !stored.iter().any(|old| old.path == new.path && old.content_hash == new.content_hash));
         let clip = |text: &str| crate::limits::clip_to(text, AUDITED_CHANGE_BYTES_MAX);
         let fields = cluster.spec.changed_fields(&self.spec).into_iter().map(|(path, values)| match values {
             Some((old, new)) => msg::changed_field(&clip(&path), &clip(&old), &clip(&new)),
@@ -109,7 +110,9 @@ impl UpdateCluster {
     fn check_generations(&self, state: &State, cluster: &Cluster) -> Result<(), Refusal> {
         let configuration = &cluster.configuration;
         let numbers = self.generations.iter().map(|generation| generation.number);
-        if !numbers.zip(configuration.desired().number + 1..).all(|(number, expected)| number == expected) {
+        let next = configuration.desired().number + 1;
+        let first = numbers.clone().next().unwrap_or(next).clamp(next, next + limits::SKIPPED_GENERATIONS_MAX);
+        if !numbers.zip(first..).all(|(number, expected)| number == expected) {
             return Err(Refusal::invalid("spec", msg::generations_out_of_order()));
         }
         let endpoint = &self.spec.kubernetes.endpoint;

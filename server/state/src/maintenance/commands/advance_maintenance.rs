@@ -1,4 +1,7 @@
+use std::collections::BTreeSet;
+
 use muster_cluster::{
+    job::UndrainedReboot,
     maintenance::{
         drain::{Drain, DrainedNode},
         gates::NodeCheck,
@@ -10,11 +13,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
-    command::{Publication, StartRollout},
+    command::Publication,
     limits,
     maintenance::{
         Move,
-        record::{Purpose, RolloutOptions, Stage, StageEntry, Step, Turn},
+        record::{Purpose, Stage, StageEntry, Step, Turn},
     },
     message::{Message, ToMessage, msg},
     record::{Cluster, Job, JobInput, JobKind, Node, Origin},
@@ -43,7 +46,6 @@ impl AdvanceMaintenance {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = &self.cluster;
         transfer_orphaned_turns(state, id);
-        start_missed_rollout(state, id);
         let Some(outlook) = state.plan_maintenance(state.cluster(id)?, context.now_ms) else { return Ok(()) };
         let (nodes, plan): (Vec<NodeId>, _) =
             (outlook.nodes.iter().map(|node| node.id.clone()).collect(), outlook.plan);
@@ -60,6 +62,7 @@ impl AdvanceMaintenance {
                     turn.into_iter().for_each(|turn| turn.enter(Step::Draining, context.now_ms));
                     state.refresh_node(&nodes[at]);
                 }
+                Move::RebootUndrained(at) => reboot_undrained(state, &nodes[at]),
                 Move::Return(at) => {
                     state.note_return(&nodes[at]);
                     state.refresh_node(&nodes[at]);
@@ -72,24 +75,6 @@ impl AdvanceMaintenance {
         }
         Ok(())
     }
-}
-
-/// Starts a rollout of the cluster's current configuration for the nodes that missed the previous
-/// rollout.
-fn start_missed_rollout(state: &mut State, id: &ClusterId) {
-    let Some(cluster) = state.clusters.get(id).filter(|cluster| state.has_missed_generation(cluster)) else { return };
-    let from = cluster.spec.kubernetes.version.clone();
-    let rollout = StartRollout { cluster: id.clone(), from, releases: Vec::new(), options: RolloutOptions::default() };
-    if rollout.check(state, cluster).is_err() {
-        return;
-    }
-    let number = |state: &State| Some(state.clusters.get(id)?.maintenance.rollout.as_ref()?.number);
-    let (last, now_ms) = (number(state), state.now_ms);
-    rollout.start(state, now_ms);
-    // Only a user's request includes the nodes that a user skipped.
-    let new = number(state).unwrap_or_default();
-    let skipped = state.nodes.values_mut().filter(|node| Some(node.maintenance.skipped_in) == last);
-    skipped.for_each(|node| node.maintenance.skipped_in = new);
 }
 
 fn transfer_orphaned_turns(state: &mut State, id: &ClusterId) {
@@ -203,6 +188,7 @@ fn end_version(state: &mut State, id: &ClusterId) {
     let skipped = state.nodes_of(id).filter(|node| node.maintenance.skipped_in == number).count();
     let text = if skipped == 0 { done } else { msg::upgrade_completed_with_skips(&done, &skipped) };
     state.event(skipped > 0, Reason::RolloutEnded, text, Some(id.clone()), None);
+    state.request_backup();
     // Control planes may have waited for the rollout.
     state.refresh_cluster(id);
 }
@@ -228,27 +214,49 @@ fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKin
     state.refresh_if_exclusive(kind, id);
 }
 
+fn reboot_undrained(state: &mut State, id: &NodeId) {
+    let Some(node) = state.nodes.get_mut(id) else { return };
+    let own = &mut node.maintenance;
+    let is_forced = own.asked.take().is_some_and(|asked| asked.drain.force == Some(true));
+    let (stays, boot_id) =
+        (own.turn.as_ref().is_some_and(|turn| turn.stays && !turn.is_ending()), Some(node.boot_id.clone()));
+    own.turn = Some(Turn { now: true, stays, boot_id, ..Turn::new(Purpose::Reboot, Step::Working, state.now_ms) });
+    own.rebooted_ms = state.now_ms;
+    let mode = if is_forced { UndrainedReboot::Force } else { UndrainedReboot::KeepQuorum };
+    let input = JobInput::Maintenance(format!("{}/{mode}", node.boot_id));
+    state.add_job(id, JobKind::Reboot, |job| Job { input, ..job });
+    state.node_event(true, Reason::MaintenanceStarted, msg::rebooting_without_drain(), id);
+    state.refresh_if_exclusive(JobKind::Reboot, id);
+}
+
 /// Builds the input for a node's upgrade job. The version to install comes from the cluster's
 /// latest upgrade, even if that upgrade was cancelled.
 fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
     let upgrade = cluster.maintenance.rollout.as_ref()?;
-    let (spec, ran_init) = (&cluster.spec, node.ran_init());
-    let registration = &(if ran_init { &spec.kubeadm.init } else { &spec.kubeadm.join })["nodeRegistration"];
-    let ignored = registration["ignorePreflightErrors"].as_array().into_iter().flatten();
+    let fields = &cluster.spec.kubeadm;
+    let sections = node.is_control_plane().then_some(&fields.init).into_iter().chain([&fields.join]);
+    let ignored = sections.filter_map(|it| it["nodeRegistration"]["ignorePreflightErrors"].as_array()).flatten();
+    let ignored: BTreeSet<&str> = ignored.filter_map(|check| check.as_str()).collect();
     let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane)
         && !state.control_planes(&cluster.id).any(|other| other.has_done(upgrade, kind));
     let etcd_step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
+    let is_repair = kind == JobKind::RepairControlPlane;
+    // A repair gets the managed files that the node last applied, if they are still stored.
+    let applied =
+        || cluster.configuration.generation(cluster.generation_of(node)).unwrap_or(&cluster.configuration.published);
+    let generation = if is_repair { Some(applied().number) } else { upgrade.generation() };
     let clearance = cluster.key_clearance(node, state.now_ms).filter(|_| kind == JobKind::UpdateControlPlane);
     Some(Target {
         cleared_keys: clearance.map(|it| it.keys.clone()).unwrap_or_default(),
         version: upgrade.version().to_owned(),
-        generation: upgrade.generation().unwrap_or_default(),
+        generation: generation.unwrap_or_default(),
+        force: is_repair && upgrade.options.drain.force == Some(true),
         overwrite_drift: upgrade.options.overwrite_drift,
         etcd_tag: etcd_step.map(EtcdStep::image_tag).unwrap_or_default(),
         first: is_first,
         patches: cluster.patches_of(node),
         imported: cluster.origin != Origin::Created,
-        ignored_checks: ignored.filter_map(|check| check.as_str()).map(str::to_owned).collect(),
+        ignored_checks: ignored.into_iter().map(str::to_owned).collect(),
         ..state.software_target(cluster, node, upgrade.release())
     })
 }

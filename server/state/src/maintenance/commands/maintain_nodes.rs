@@ -64,10 +64,19 @@ impl MaintainNodes {
         }
         let (text, mut clusters) = (msg::maintenance_requested(&self.describe(state)), BTreeSet::<ClusterId>::new());
         for id in &self.nodes {
+            let undrained = self.undrained_reboot(state, id);
             let Some(node) = state.nodes.get_mut(id) else { continue };
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
-            self.apply_to_node(node, cluster.maintenance.running().map_or(0, |upgrade| upgrade.number), context.now_ms);
+            if undrained.is_some() {
+                node.maintenance.asked = undrained;
+            } else {
+                self.apply_to_node(
+                    node,
+                    cluster.maintenance.running().map_or(0, |upgrade| upgrade.number),
+                    context.now_ms,
+                );
+            }
             clusters.insert(cluster.id.clone());
             if self.action == NodeAction::Uncordon {
                 state.cancel_removal(id);
@@ -84,6 +93,21 @@ impl MaintainNodes {
             state.refresh_cluster(&cluster);
         }
         Ok(())
+    }
+
+    /// Returns the request for the node `id`, if this command reboots a control plane while the API is
+    /// down.
+    fn undrained_reboot(&self, state: &State, id: &NodeId) -> Option<MaintenanceRequest> {
+        let node = state.nodes.get(id).filter(|_| self.action == NodeAction::Reboot)?;
+        let cluster = state.clusters.get(&node.placement()?.cluster)?;
+        let request = || MaintenanceRequest {
+            purpose: Purpose::Reboot,
+            drain: self.drain.clone(),
+            now: self.now,
+            skips_drain: true,
+        };
+        (state.is_api_down(cluster, node) && node.maintenance.turn.as_ref().is_none_or(Turn::yields_to_reboot))
+            .then(request)
     }
 
     fn problem(&self, state: &State, node: &Node) -> Option<Message> {
@@ -118,7 +142,8 @@ impl MaintainNodes {
             NodeAction::Reboot | NodeAction::Drain if own.failure.is_some() && !self.repeats_failed_drain(node) => {
                 msg::last_job_failed()
             }
-            NodeAction::Drain | NodeAction::Reboot | NodeAction::Uncordon => return None,
+            NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
+            NodeAction::Drain | NodeAction::Uncordon => return None,
         };
         Some(problem)
     }
@@ -140,7 +165,8 @@ impl MaintainNodes {
         if now || matches!(self.action, NodeAction::Uncordon | NodeAction::Skip) {
             own.turn.iter_mut().filter(|turn| turn.is_ending()).for_each(|turn| turn.skip_verification(now_ms));
         }
-        let request = |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now });
+        let request =
+            |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now, skips_drain: false });
         match (self.action, &mut own.turn) {
             (NodeAction::Drain, Some(turn)) if !turn.is_ending() => {
                 (turn.stays, turn.drain) = (true, self.drain.or(&turn.drain));

@@ -72,6 +72,8 @@ impl StartRollout {
             return Err(Refusal::invalid("cluster", msg::cluster_is_restored()));
         } else if cluster.configuration.rolled_back {
             return Err(Refusal::invalid("cluster", msg::apply_after_restore()));
+        } else if let Some(node) = state.nodes_ahead(cluster).next() {
+            return Err(Refusal::invalid("cluster", msg::records_older_than_cluster(&node.label())));
         }
         if self.is_running(cluster) {
             return Ok(());
@@ -138,6 +140,7 @@ impl StartRollout {
         };
         if let Some(cluster) = state.clusters.get_mut(&id) {
             cluster.maintenance.rollout = Some(rollout);
+            cluster.maintenance.automatic_blocker.clear();
         }
         state.event(false, Reason::RolloutStarted, text, Some(id.clone()), None);
         enter_stage(state, &id, Stage::Check);
@@ -146,6 +149,16 @@ impl StartRollout {
 
     fn update_options(self, state: &mut State) {
         let id = &self.cluster;
+        // A repeated request repairs a control plane that has gone down again.
+        for node in state
+            .control_planes(id)
+            .filter(|_| self.options.overwrite_drift)
+            .map(|it| it.id.clone())
+            .collect::<Vec<NodeId>>()
+        {
+            let done = state.nodes.get_mut(&node).map(|node| &mut node.maintenance.done);
+            done.into_iter().for_each(|done| done.retain(|kind| *kind != JobKind::RepairControlPlane));
+        }
         let Some(running) = state.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
         let options = self.options.or(&running.options);
         if std::mem::replace(&mut running.options, options) == running.options {

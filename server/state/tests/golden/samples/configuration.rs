@@ -8,7 +8,10 @@ use muster_cluster::configuration::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{KeyCheck, Publication, RecordConfigMapDrift, RecordKeyCheck, RecordPublication, UpdateCluster},
+    command::{
+        KeyCheck, Publication, RecordAutomaticPlan, RecordConfigMapDrift, RecordKeyCheck, RecordPublication,
+        UpdateCluster,
+    },
     record::{Generation, SealedSecret},
 };
 
@@ -26,8 +29,13 @@ const PATH: &str = "/etc/kubernetes/audit/policy.yaml";
 fn generation(number: u64, files: SealedSecret) -> Generation {
     let kubelet_flags = vec![Flag { name: "v".into(), value: "2".into() }];
     let settings = Settings {
-        join: LocalSettings { patches: "/etc/patches".into(), kubelet_flags },
-        files: vec![FileVersion { path: PATH.into(), mode: 0o644, pools: vec!["control".into()], revision: number }],
+        worker: LocalSettings { patches: "/etc/patches".into(), kubelet_flags },
+        files: vec![FileVersion {
+            path: PATH.into(),
+            mode: 0o644,
+            pools: vec!["control".into()],
+            content_hash: number,
+        }],
         ..Settings::default()
     };
     Generation { number, settings, files: Some(files), encryption_keys: Some(vec![fingerprint("one")]), started: false }
@@ -49,6 +57,10 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let key_check =
         |result| plain(RecordKeyCheck { cluster: "c1".into(), node: "01node".into(), started_ms: 7, result });
     vec![
+        (
+            "RecordAutomaticPlan",
+            plain(RecordAutomaticPlan { cluster: "c1".into(), revision: 3, blockers: vec!["drift".into()] }),
+        ),
         ("RecordKeyCheck", key_check(KeyCheck::Cleared(vec![key("one")]))),
         ("RecordKeyCheck-refused", key_check(KeyCheck::Refused("in use".into()))),
         ("RecordKeyCheck-unknown", key_check(KeyCheck::Unknown("no quorum".into()))),
@@ -62,6 +74,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
+        ("RecordAutomaticPlan", Reply::RecordAutomaticPlan(())),
         ("RecordKeyCheck", Reply::RecordKeyCheck(())),
         ("RecordPublication", Reply::RecordPublication(())),
         ("RecordConfigMapDrift", Reply::RecordConfigMapDrift(())),

@@ -88,6 +88,13 @@ pub(super) fn add_to(world: &mut World) {
     world.done(steer(MaintenanceAction::Pause));
     let last = Turn::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
-    (own.asked, own.last) =
-        (Some(MaintenanceRequest { purpose: Purpose::Drain, drain: DrainOptions::default(), now: false }), Some(last));
+    (own.asked, own.last) = (
+        Some(MaintenanceRequest {
+            purpose: Purpose::Drain,
+            drain: DrainOptions::default(),
+            now: false,
+            skips_drain: true,
+        }),
+        Some(last),
+    );
 }

@@ -1,0 +1,92 @@
+//! Plans a rollout with the results of inspecting the cluster, for a user or automatically.
+
+use std::time::Duration;
+
+use muster_cluster::configuration::encryption::Key;
+use muster_state::{
+    ClusterId,
+    command::{KeyCheck, RecordAutomaticPlan, StartRollout},
+    record::{Cluster, Node},
+};
+
+use super::{encryption::check_unused, preflight::check_upgrade};
+use crate::{
+    context::Server,
+    kubernetes::error::LinkError,
+    maintenance::{
+        download_check, encryption,
+        rollout_plan::{self, RolloutPlan},
+    },
+};
+
+/// The minimum interval between checks for nodes that lack the published generation.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval between automatic plans while they have blockers. Each inspects the cluster.
+const BLOCKED_INTERVAL: Duration = Duration::from_secs(30);
+
+/// Builds the plan for `request` after inspecting the cluster and asking its machines whether they
+/// can download the releases. `cluster` may have a spec that is not stored yet. `removed_keys` are
+/// the encryption keys that the rollout removes.
+pub(crate) async fn inspect_and_plan(
+    server: &Server,
+    mut cluster: Box<Cluster>,
+    request: &StartRollout,
+    removed_keys: &[Key],
+) -> RolloutPlan {
+    let build = |cluster: &Cluster| {
+        let now_ms = server.store.now_ms();
+        server.store.read(|state| rollout_plan::plan(state, cluster, request, now_ms))
+    };
+    let mut plan = build(&cluster);
+    if plan.disruptive {
+        let downloads = Box::pin(download_check::run(server, &cluster.id, &cluster.spec, &request.releases));
+        let (inspection, downloads) = tokio::join!(Box::pin(check_upgrade(server, &cluster.id)), downloads);
+        if let Some(record) = server.store.read(|state| Some(state.clusters.get(&cluster.id)?.maintenance.clone())) {
+            cluster.maintenance = record;
+        }
+        plan = build(&cluster);
+        if let Err(why) = inspection {
+            let problem = format!("the cluster could not be inspected: {why}");
+            plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
+            if plan.is_repair {
+                plan.warnings.push(format!("{problem}. The steps after the repair wait for the API"));
+            } else if server.store.read(|state| state.control_planes(&cluster.id).any(Node::may_need_repair)) {
+                plan.blockers.push(format!(
+                    "{problem}. If a local change has stopped it, first apply the unchanged file with --overwrite-drift"
+                ));
+            } else {
+                plan.blockers.push(problem);
+            }
+        }
+        plan.blockers.extend(downloads.blockers);
+        plan.warnings.extend(downloads.warnings);
+    }
+    // The rollout scans again before each removal. This scan only refuses it early.
+    if let KeyCheck::Refused(why) | KeyCheck::Unknown(why) =
+        Box::pin(check_unused(server, &cluster, removed_keys)).await
+    {
+        plan.blockers.push(why);
+    }
+    plan
+}
+
+/// Plans the update of the nodes that lack the published generation, if there are any, and records the
+/// plan. Returns the time until the next call.
+pub(super) async fn plan_automatically(server: &Server, id: &ClusterId) -> Result<Duration, LinkError> {
+    let due = server.store.read(|state| {
+        let cluster = state.clusters.get(id).filter(|cluster| state.has_missed_generation(cluster))?;
+        Some((Box::new(cluster.clone()), encryption::check_published(state, cluster)))
+    });
+    let Some((cluster, removed)) = due else { return Ok(CHECK_INTERVAL) };
+    let (revision, request) = (cluster.revision, StartRollout::automatic(&cluster));
+    let blockers = match removed {
+        KeyCheck::Cleared(keys) => Box::pin(inspect_and_plan(server, cluster, &request, &keys)).await.blockers,
+        KeyCheck::Refused(why) | KeyCheck::Unknown(why) => vec![why],
+    };
+    let interval = if blockers.is_empty() { CHECK_INTERVAL } else { BLOCKED_INTERVAL };
+    let command = RecordAutomaticPlan { cluster: id.clone(), revision, blockers };
+    if server.store.read(|state| command.changes_state(state)) {
+        server.store.propose(command).await?;
+    }
+    Ok(interval)
+}

@@ -1,0 +1,97 @@
+//! Tests of repairing and rebooting control planes that are down.
+
+use muster_state::{maintenance::record::RolloutOptions, record::LinkCondition};
+
+use super::configuration::{configured, with_verbosity};
+use super::*;
+use crate::conditions::link;
+use JobKind::{Reboot, RepairControlPlane, UpdateControlPlane};
+
+fn stop(fleet: &mut Fleet, machines: &[u8], pods: &[&str]) {
+    for machine in machines {
+        fleet.send_hello(&id(*machine), OLD, |it| {
+            it.preflight.stopped_pods = pods.iter().map(|it| (*it).into()).collect()
+        });
+    }
+}
+
+fn without_api() -> Fleet {
+    let mut fleet = configured();
+    stop(&mut fleet, &[1, 2, 3], &["kube-apiserver"]);
+    fleet.world.done(link(LinkCondition::Unreachable, "refused"));
+    fleet
+}
+
+fn open_jobs(fleet: &Fleet) -> Vec<Job> {
+    fleet.world.state.nodes.values().filter_map(|node| node.maintenance_job()).cloned().collect()
+}
+
+#[test]
+fn overwriting_drift_repairs_every_stopped_control_plane_one_at_a_time_without_the_api() {
+    let mut fleet = without_api();
+    let options = RolloutOptions { overwrite_drift: true, ..RolloutOptions::default() };
+    fleet.world.done(steer(MaintenanceAction::Pause));
+    fleet.world.done(StartRollout { options, ..upgrade(&[]) });
+    fleet.advance();
+    assert_eq!((open_jobs(&fleet), fleet.waits()), (vec![], vec![Wait::Paused]));
+    fleet.world.done(steer(MaintenanceAction::Resume));
+    for machine in 1..=3 {
+        fleet.advance();
+        fleet.advance();
+        let [job] = &open_jobs(&fleet)[..] else { panic!("{:?}", fleet.waits()) };
+        assert_eq!((&job.node, job.kind), (&id(machine), RepairControlPlane));
+        fleet.end(job, done(None));
+    }
+    fleet.advance();
+    assert_eq!(open_jobs(&fleet), [], "a repair that did not help is not repeated");
+}
+
+#[test]
+fn component_that_is_stopped_on_two_control_planes_does_not_block_their_updates() {
+    let mut fleet = configured();
+    stop(&mut fleet, &[1, 2], &["kube-scheduler"]);
+    fleet.roll_out(&[with_verbosity(2)]);
+    fleet.run();
+    assert_eq!(fleet.jobs(UpdateControlPlane), [1, 2, 3].map(id));
+
+    stop(&mut fleet, &[2], &["kube-scheduler"]);
+    let blocker = fleet.world.state.blocker(fleet.world.node(&id(1)), UpdateControlPlane, false);
+    assert!(blocker.is_some(), "a healthy control plane still waits");
+}
+
+#[test]
+fn control_plane_reboots_without_a_drain_while_the_api_is_down_if_etcd_keeps_quorum_or_it_is_forced() {
+    let argument = |fleet: &mut Fleet, request: MaintainNodes| {
+        fleet.world.apply(request).map_err(|refusal| refusal.to_string())?;
+        fleet.advance();
+        let [job] = &open_jobs(fleet)[..] else { panic!("{:?}", fleet.waits()) };
+        let (Reboot, JobInput::Maintenance(argument)) = (job.kind, &job.input) else { panic!("{job:?}") };
+        Ok::<_, String>(argument.split_once('/').unwrap().1.to_owned())
+    };
+    let reboot = || ask(NodeAction::Reboot, &id(1));
+    assert_eq!(argument(&mut without_api(), reboot()).unwrap(), "keep-quorum");
+
+    let degraded = || {
+        let mut fleet = without_api();
+        let view = fleet.world.state.clusters.get_mut(&"c1".into()).unwrap().etcd.as_mut().unwrap();
+        view.members.iter_mut().filter(|it| it.member.name == "cp3").for_each(|it| it.healthy = false);
+        fleet
+    };
+    let mut fleet = degraded();
+    assert!(argument(&mut fleet, reboot()).unwrap_err().contains("--force"));
+    let drain = DrainOptions { force: Some(true), ..DrainOptions::default() };
+    assert_eq!(argument(&mut fleet, MaintainNodes { drain, ..reboot() }).unwrap(), "force");
+
+    let mut fleet = degraded();
+    stop(&mut fleet, &[1], &["etcd", "kube-apiserver"]);
+    assert_eq!(argument(&mut fleet, reboot()).unwrap(), "keep-quorum", "its member is not running");
+}
+
+#[test]
+fn control_plane_is_not_rebooted_without_a_drain_if_only_the_leader_cannot_reach_the_api() {
+    let mut fleet = without_api();
+    stop(&mut fleet, &[3], &[]);
+    fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(1)) });
+    fleet.advance();
+    assert_eq!(open_jobs(&fleet), []);
+}
