@@ -18,6 +18,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
+use muster_cluster::etcd::DataIdentity;
 use muster_cluster::restore::{SnapshotInfo, SnapshotJob};
 use muster_trust::snapshot::Preamble;
 use serde_json::json;
@@ -98,6 +99,10 @@ async fn capture(
     let (database, file) = verify(file).await?;
     let configuration = cluster_configuration::find(host, &database.kubeadm_config).await;
     let mut info = SnapshotInfo { node_name: node_name.to_owned(), ..describe(&files, &database) };
+    // A member without quorum may not answer, and its report would have no cluster ID.
+    if !without_quorum && let Ok(report) = host.etcd_report().await {
+        report.cluster_id().unwrap_or_default().clone_into(&mut info.identity.etcd_cluster_id);
+    }
     if info.kubernetes_version.is_empty() {
         info.kubernetes_version = crate::api::text(&configuration["kubernetesVersion"]);
     }
@@ -142,6 +147,10 @@ fn describe(files: &Files, database: &bolt::Database) -> SnapshotInfo {
         kubernetes_version: version(&api).map(|version| format!("v{version}")).unwrap_or_default(),
         etcd_version: version(&etcd).filter(|it| it.starts_with(&minor)).unwrap_or_else(|| database.version.clone()),
         revision: database.revision,
+        identity: DataIdentity {
+            kube_system_uid: cluster_configuration::uid(&database.kube_system).unwrap_or_default(),
+            etcd_cluster_id: String::new(),
+        },
     }
 }
 
@@ -161,6 +170,7 @@ fn simulate(job: &Job, kubernetes_version: &str) -> io::Result<(Preamble, File)>
         kubernetes_version: kubernetes_version.to_owned(),
         etcd_version: etcd_snapshot::VERSION.to_owned(),
         revision: crate::clock::unix_ms(),
+        identity: DataIdentity::default(),
     };
     let (database, (mut file, _)) = (etcd_snapshot::database(info.revision), unnamed_file(&job.state_dir)?);
     file.write_all(&database)?;

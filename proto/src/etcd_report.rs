@@ -25,6 +25,7 @@ impl Member {
             alarms: status.errors.iter().filter_map(|it| Some(word(it.split_once("alarm:")?.1.trim()))).collect(),
             db_bytes: status.db_size.try_into().unwrap_or_default(),
             quota_bytes: status.db_size_quota.try_into().unwrap_or_default(),
+            cluster_id: status.header.map(|header| format!("{:x}", header.cluster_id)).unwrap_or_default(),
         });
         let id = format!("{:x}", self.id);
         MemberReport { id, name: self.name, peer_urls: self.peer_ur_ls, learner: self.is_learner, status }

@@ -26,6 +26,7 @@ mod csr;
 mod csr_claim;
 pub(crate) mod error;
 pub(crate) mod etcd;
+mod etcd_data;
 pub(crate) mod health;
 pub(crate) mod http_calls;
 mod import_survey;

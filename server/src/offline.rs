@@ -51,7 +51,7 @@ fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(A
     let (store, sealer) = (Store::new(&survivor.config.server.data_dir, 0, 0), &survivor.keys.sealer);
     let (mut snapshots, mut files) = (Vec::new(), Vec::new());
     for cluster in state.clusters.values() {
-        let mut kept = cluster.snapshots.kept.iter();
+        let mut kept = cluster.snapshots.good();
         if let Some(newest) = kept.rfind(|it| store.disk().is_intact(&it.key.id, it.content.sha256).unwrap_or_default())
         {
             snapshots.push(backup::snapshot_input(sealer, cluster, newest)?);

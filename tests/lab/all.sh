@@ -22,7 +22,7 @@ list_provided_tests() {
 
 list_default_tests() {
   local version previous='' script
-  for script in after-restore ahead ansible conditions "conditions quiet" drain endpoint external-etcd https installers machines maintenance power-cut power-cut-after-join \
+  for script in after-restore ahead ansible conditions "conditions quiet" data-safety drain endpoint external-etcd https installers machines maintenance power-cut power-cut-after-join \
     remove "renew 5m" repair restore "rollout configuration" virtual-ip; do echo "1.34.3 $script"; done
   printf '1.33.4 upgrade %s\n' packages repository faults diskless old-backup refused
   printf '1.33.4 %s\n' adopt "bundle ha" reconfigure "rollout upgrade" "rollout single" upgrade-blockers upgrade-by-hand

@@ -50,8 +50,9 @@ restore_fleet() { # CONTROL-PLANE… WORKER
   muster node approve --returned --yes
   for name in "${@:1:$#-1}"; do muster node approve "$(pending_id "$name")" --cluster lab --pool cp --name "$name" --replace --yes; done
   check_eventually 120 "Muster observes etcd" True/QuorumAvailable condition EtcdQuorum
-  check_eventually 60 "all agents are connected" 1 count '^AgentsConnected True' conditions
+  check_eventually 60 "all agents are connected" $# connected_agents
 }
+connected_agents() { muster get nodes -o json | jq '[.items[].conditions[]? | select(.type == "AgentConnected" and .status == "True")] | length'; }
 
 # A write that only the lost members have applied is lost by design, so the observer stops writing before etcd loses quorum.
 pause_observer() { kill -STOP "$OBSERVER"; retry 30 kubectl create configmap "barrier-$RANDOM"; sleep 1; }

@@ -28,6 +28,8 @@ const DEPTH_MAX: u32 = 32;
 /// The start of the `mvccpb.KeyValue` of the ConfigMap `kubeadm-config`: field 1, the length of the
 /// key, and the key.
 const KUBEADM_CONFIG: &[u8] = b"\x0a\x2f/registry/configmaps/kube-system/kubeadm-config";
+/// The same for the namespace `kube-system`.
+const KUBE_SYSTEM: &[u8] = b"\x0a\x20/registry/namespaces/kube-system";
 /// The maximum size in bytes of a value that is loaded. etcd's default request limit is 1.5 MiB.
 const VALUE_BYTES_MAX: u32 = 2 << 20;
 
@@ -43,6 +45,8 @@ pub(super) struct Database {
     pub(super) version: String,
     /// The last `mvccpb.KeyValue` of the ConfigMap `kubeadm-config`, or empty if there is none.
     pub(super) kubeadm_config: Vec<u8>,
+    /// The last `mvccpb.KeyValue` of the namespace `kube-system`, or empty if there is none.
+    pub(super) kube_system: Vec<u8>,
 }
 
 /// Verifies the etcd snapshot in `file` and describes it.
@@ -227,8 +231,11 @@ impl Walk<'_> {
                 self.has_keys = true;
                 database.revision = database.revision.max(u64::from_be_bytes(field(key, 0)));
                 // Entries are sorted by revision, so the last match is the current version.
-                if value(KUBEADM_CONFIG.len())? == KUBEADM_CONFIG {
+                let start = value(KUBEADM_CONFIG.len().max(KUBE_SYSTEM.len()))?;
+                if start.starts_with(KUBEADM_CONFIG) {
                     database.kubeadm_config = value(VALUE_BYTES_MAX as usize)?;
+                } else if start.starts_with(KUBE_SYSTEM) {
+                    database.kube_system = value(VALUE_BYTES_MAX as usize)?;
                 }
             }
             // A compaction can remove the last change, if that was a deletion.

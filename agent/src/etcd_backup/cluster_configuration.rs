@@ -1,4 +1,5 @@
-//! Finds the kubeadm `ClusterConfiguration` that was in effect when an etcd snapshot was taken.
+//! Decodes objects in an etcd snapshot: the kubeadm `ClusterConfiguration` that was in effect, and the
+//! UID of `kube-system`.
 
 use prost::Message;
 use serde_json::Value;
@@ -20,8 +21,8 @@ struct KeyValue {
 /// The envelope of a stored object: `runtime.Unknown` in k8s.io/apimachinery.
 #[derive(Message)]
 struct Envelope {
-    #[prost(message, optional, tag = "2")]
-    raw: Option<ConfigMap>,
+    #[prost(bytes = "vec", tag = "2")]
+    raw: Vec<u8>,
 }
 
 /// The `data` of a `ConfigMap` in k8s.io/api/core/v1.
@@ -29,6 +30,30 @@ struct Envelope {
 struct ConfigMap {
     #[prost(btree_map = "string, string", tag = "2")]
     data: std::collections::BTreeMap<String, String>,
+}
+
+/// The `metadata` of any object.
+#[derive(Message)]
+struct Object {
+    #[prost(message, optional, tag = "1")]
+    metadata: Option<ObjectMeta>,
+}
+
+/// The `uid` of an `ObjectMeta` in k8s.io/apimachinery.
+#[derive(Message)]
+struct ObjectMeta {
+    #[prost(string, tag = "5")]
+    uid: String,
+}
+
+/// Returns the UID of the object in `stored`, an `mvccpb.KeyValue`. Returns `None` if the object is
+/// missing or encrypted.
+pub(super) fn uid(stored: &[u8]) -> Option<String> {
+    let value = KeyValue::decode(stored).ok()?.value;
+    match value.strip_prefix(b"k8s\0") {
+        Some(envelope) => Some(Object::decode(Envelope::decode(envelope).ok()?.raw.as_slice()).ok()?.metadata?.uid),
+        None => serde_json::from_slice::<Value>(&value).ok()?["metadata"]["uid"].as_str().map(str::to_owned),
+    }
 }
 
 /// Returns the `ClusterConfiguration` in `stored`, the database's record of `kubeadm-config`. Asks
@@ -46,7 +71,7 @@ pub(super) async fn find(host: &dyn Host, stored: &[u8]) -> Value {
 fn decode(stored: &[u8]) -> Option<String> {
     let value = KeyValue::decode(stored).ok()?.value;
     match value.strip_prefix(b"k8s\0") {
-        Some(envelope) => Envelope::decode(envelope).ok()?.raw?.data.remove(FIELD),
+        Some(envelope) => ConfigMap::decode(Envelope::decode(envelope).ok()?.raw.as_slice()).ok()?.data.remove(FIELD),
         // `--storage-media-type` can select JSON.
         None => serde_json::from_slice::<Value>(&value).ok()?["data"][FIELD].as_str().map(str::to_owned),
     }

@@ -180,7 +180,9 @@ async fn snapshot_carries_the_configuration_in_its_database_and_the_versions_tha
     );
     assert!(etcd_version.starts_with("3."), "{etcd_version}");
     let (node_name, address, kubernetes_version) = ("cp1".into(), "192.0.2.11".into(), "v1.34.3".into());
-    assert_eq!(info, SnapshotInfo { node_name, address, kubernetes_version, etcd_version, revision });
+    let identity = info.identity.clone();
+    assert!(!identity.etcd_cluster_id.is_empty());
+    assert_eq!(info, SnapshotInfo { node_name, address, kubernetes_version, etcd_version, revision, identity });
     assert_eq!(files.len(), 4, "{files:?}");
     assert!(directory.join(INFO).exists() && directory.join(FILES).join("etc/kubernetes/pki/etcd/ca.crt").exists());
 

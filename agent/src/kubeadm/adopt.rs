@@ -166,7 +166,8 @@ impl Kubeadm {
         if !self.host.exists(&ETCD.manifest()) {
             return None;
         }
-        let fix = "for NOSPACE, run `etcdctl defrag` and `etcdctl alarm disarm`; for CORRUPT, restore another snapshot";
+        let fix = "for NOSPACE, run `etcdctl compact REVISION`, `etcdctl defrag` and `etcdctl alarm disarm`; for \
+                   CORRUPT, restore another snapshot";
         match self.host.etcd_report().await {
             Ok(report) if report.members.iter().all(|it| it.status.is_none()) => {
                 Some("no etcd member returned its status".to_owned())

@@ -96,6 +96,8 @@ impl Kubeadm {
         }
         report.findings.extend(joined_node_findings(host, &report));
         if report.joined {
+            report.sandbox_image =
+                Box::pin(machine::sandbox_image(host, &requirements, &report)).await.unwrap_or_default();
             report.api_server_version = change_detection::api_server_version(host);
             report.signing_duration = change_detection::signing_duration(host);
             report.upgraded_ms = change_detection::upgraded_ms(host);

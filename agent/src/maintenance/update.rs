@@ -28,6 +28,7 @@ mod leases;
 mod leave;
 mod packages;
 mod plan;
+mod probe;
 pub(crate) mod render;
 mod repair;
 mod restart;

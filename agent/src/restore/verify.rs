@@ -161,7 +161,11 @@ impl Restore<'_> {
 
 fn alarm_failure(alarm: &str) -> JobResult {
     let fix = match alarm {
-        "NOSPACE" => "its data exceeds the quota: raise --quota-backend-bytes in /etc/kubernetes/manifests/etcd.yaml",
+        "NOSPACE" => {
+            "its data exceeds the quota: raise --quota-backend-bytes in /etc/kubernetes/manifests/etcd.yaml, and \
+             set the same value under kubeadm.cluster.etcd.local.extraArgs in the cluster file, from which other \
+             control planes get it"
+        }
         _ => "restore another snapshot, or run `etcdctl alarm disarm` if you trust this one",
     };
     failed(Cause::EtcdUnhealthy, format!("the restored etcd has the alarm {alarm}; {fix}"))

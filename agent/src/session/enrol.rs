@@ -315,7 +315,7 @@ impl<'a> EnrolmentClient<'a> {
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none() && !waits_for_tpm);
         let wrong_clock = wrong_clock.unwrap_or_default();
         let refused_token = if token.is_some() { String::new() } else { self.refused_token.clone() };
-        let was_node = self.agent.last_node().map_err(|error| protocol_error(&error.to_string()))?;
+        let (was_node, was_attempt) = self.agent.last_node().map_err(|error| protocol_error(&error.to_string()))?;
         let statement = proto::Statement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
@@ -323,7 +323,7 @@ impl<'a> EnrolmentClient<'a> {
             device_key: device.proof().map(crate::wire::device_key),
             sealing_public_key: self.sealing_public_key.clone(),
             certificate: self.certificate.clone(),
-            facts: Some(Facts { was_node, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
+            facts: Some(Facts { was_node, was_attempt, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
         }
         .encode_to_vec();
         let signature =

@@ -124,9 +124,11 @@ impl Agent {
         });
     }
 
-    /// Returns the machine's most recent node ID, or an empty string if it has never enrolled.
-    pub(super) fn last_node(&self) -> Result<String, JournalError> {
-        Ok(JournalFile::in_dir(&self.settings.state_dir).load()?.node)
+    /// Returns the machine's most recent node ID and that node's last join attempt. The ID is empty if
+    /// the machine has never enrolled.
+    pub(super) fn last_node(&self) -> Result<(String, u16), JournalError> {
+        let journal = JournalFile::in_dir(&self.settings.state_dir).load()?;
+        Ok((journal.node, journal.attempt.try_into().unwrap_or(u16::MAX)))
     }
 
     /// Stops the control plane that this machine ran as the node `id`, which a restore superseded at

@@ -46,6 +46,9 @@ pub enum ClusterCondition {
     /// No control plane certificate has expired, and no certificate renewal has failed or is
     /// overdue.
     CertificatesValid,
+    /// etcd holds the data that Muster saw before, or newer data of the same cluster. Omitted while
+    /// Muster does not know the data's identity.
+    EtcdDataIntact,
     /// etcd serves linearizable reads.
     EtcdQuorum,
     /// etcd has no active alarm.
@@ -92,6 +95,7 @@ impl ClusterCondition {
         !matches!(
             self,
             Self::CertificatesValid
+                | Self::EtcdDataIntact
                 | Self::ApiAccess
                 | Self::VirtualIpReady
                 | Self::SnapshotRecent

@@ -45,4 +45,25 @@ pub struct MemberStatus {
     pub db_bytes: u64,
     /// The database quota in bytes, or 0 if it is not reported (before etcd 3.6).
     pub quota_bytes: u64,
+    /// The ID of the member's etcd cluster, in hexadecimal.
+    pub cluster_id: String,
+}
+
+impl EtcdReport {
+    /// Returns the etcd cluster ID, if etcd has quorum and all responding members report the same one.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<&str> {
+        let mut ids = self.members.iter().flat_map(|member| &member.status).map(|status| status.cluster_id.as_str());
+        ids.next().filter(|first| self.has_quorum && !first.is_empty() && ids.all(|id| id == *first))
+    }
+}
+
+/// The values that distinguish one cluster's etcd data from other data. An empty field is unknown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase", default)]
+pub struct DataIdentity {
+    /// The UID of the namespace `kube-system`, which an API server creates when it finds etcd empty.
+    pub kube_system_uid: String,
+    /// The etcd cluster ID in hexadecimal. A snapshot restore with a new cluster token changes it.
+    pub etcd_cluster_id: String,
 }

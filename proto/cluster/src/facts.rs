@@ -92,6 +92,8 @@ fields! {
         /// at enrolment. Servers restored from an old backup use it to recognise a machine that has
         /// already joined.
         was_node: String = ("Was node", No),
+        /// The number of the last join attempt of `was_node`. Sent only at enrolment.
+        was_attempt: u16 = ("", No),
         /// The date on the machine's clock, such as 2016-12-19, if the clock is so wrong that the
         /// servers' certificates appear invalid. Otherwise empty. Sent only at enrolment.
         wrong_clock: String = ("Wrong clock", No),
@@ -125,6 +127,9 @@ fields! {
         container_runtime: String = ("Runtime", No),
         /// The path of the CRI socket that responded.
         cri_socket: String = ("CRI socket", No),
+        /// The container runtime's sandbox image. Reported only by nodes that have joined, and empty
+        /// if it is unknown.
+        sandbox_image: String = ("", As("image")),
         /// The kernel release.
         kernel: String = ("Kernel", No),
         /// The machine's clock, in milliseconds since the Unix epoch. The server stores only the

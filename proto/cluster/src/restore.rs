@@ -27,6 +27,8 @@ pub struct SnapshotInfo {
     pub etcd_version: String,
     /// The etcd revision of the database.
     pub revision: u64,
+    /// The identity of the database's data.
+    pub identity: crate::etcd::DataIdentity,
 }
 
 /// The argument of the jobs `prepare-restore`, `stop-control-plane` and `restore`.

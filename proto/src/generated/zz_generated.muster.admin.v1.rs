@@ -851,9 +851,9 @@ pub struct RestoreClusterRequest {
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub cluster: ::prost::alloc::string::String,
-    /// The snapshot's number. 0 selects that of the running restore, or else the newest. It must be
-    /// set while etcd has quorum. To restore a surviving member's data, first call TakeEtcdSnapshot
-    /// with `without_quorum`.
+    /// The snapshot's number. 0 selects that of the running restore, or else the newest that is not
+    /// suspect. It must be set while etcd has quorum and its data is intact. To restore a surviving
+    /// member's data, first call TakeEtcdSnapshot with `without_quorum`.
     #[prost(uint64, tag = "3")]
     pub snapshot: u64,
     /// The first machine receives the data, and the others join it. If empty, a connected control
@@ -989,7 +989,7 @@ pub mod cluster_restore {
 /// wrong.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SafetyPause {
-    /// Restoring, MayExist, RolledBack, Restored, ClockMismatch or ClockMovedBackwards.
+    /// Restoring, MayExist, RolledBack, Restored, ClockMismatch, ClockMovedBackwards or DataChanged.
     #[prost(string, tag = "1")]
     pub reason: ::prost::alloc::string::String,
     /// A description of the cause and of what is paused.
@@ -1120,6 +1120,27 @@ pub struct EtcdSnapshot {
     /// The PKI files, such as "ca.crt", for which Muster stores other keys than the snapshot contains.
     #[prost(string, repeated, tag = "80")]
     pub stale_pki: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the snapshot holds other or older data than the cluster had before. Muster uses such a
+    /// snapshot only if a request names its number.
+    #[prost(bool, tag = "90")]
+    pub suspect: bool,
+    /// Who has pinned the snapshot: "user", "upgrade" or both. A pinned snapshot is never pruned.
+    #[prost(string, repeated, tag = "91")]
+    pub pins: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PinEtcdSnapshotRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The cluster's name or ID.
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The snapshot number.
+    #[prost(uint64, tag = "3")]
+    pub number: u64,
+    /// Remove all pins of the snapshot instead.
+    #[prost(bool, tag = "4")]
+    pub unpin: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TakeEtcdSnapshotRequest {
@@ -1139,7 +1160,7 @@ pub struct ExportEtcdSnapshotRequest {
     /// The cluster's name or ID.
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
-    /// The snapshot number. 0 selects the newest stored snapshot.
+    /// The snapshot number. 0 selects the newest stored snapshot that is not suspect.
     #[prost(uint64, tag = "2")]
     pub number: u64,
 }
@@ -1695,6 +1716,55 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Accepts the data that a cluster's etcd holds now, for example after a manual restore. Ends the
+        /// safety pause DataChanged. See docs/troubleshooting/etcd-data-changed.md.
+        pub async fn accept_etcd_data(
+            &mut self,
+            request: impl tonic::IntoRequest<super::MaintenanceRequest>,
+        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/AcceptEtcdData",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ClusterService", "AcceptEtcdData"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Pins an etcd snapshot, so that it is never pruned, or unpins it.
+        pub async fn pin_etcd_snapshot(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PinEtcdSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::EtcdSnapshot>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/PinEtcdSnapshot",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ClusterService", "PinEtcdSnapshot"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1845,6 +1915,17 @@ pub mod cluster_service_server {
             &self,
             request: tonic::Request<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        /// Accepts the data that a cluster's etcd holds now, for example after a manual restore. Ends the
+        /// safety pause DataChanged. See docs/troubleshooting/etcd-data-changed.md.
+        async fn accept_etcd_data(
+            &self,
+            request: tonic::Request<super::MaintenanceRequest>,
+        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        /// Pins an etcd snapshot, so that it is never pruned, or unpins it.
+        async fn pin_etcd_snapshot(
+            &self,
+            request: tonic::Request<super::PinEtcdSnapshotRequest>,
+        ) -> std::result::Result<tonic::Response<super::EtcdSnapshot>, tonic::Status>;
     }
     /// Clusters: their specs, rollouts, certificates and etcd snapshots.
     #[derive(Debug)]
@@ -2697,6 +2778,98 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CancelRolloutSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/AcceptEtcdData" => {
+                    #[allow(non_camel_case_types)]
+                    struct AcceptEtcdDataSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::MaintenanceRequest>
+                    for AcceptEtcdDataSvc<T> {
+                        type Response = super::Cluster;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MaintenanceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::accept_etcd_data(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AcceptEtcdDataSvc(inner);
+                        let codec = crate::codec::SmallBuffers::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/PinEtcdSnapshot" => {
+                    #[allow(non_camel_case_types)]
+                    struct PinEtcdSnapshotSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::PinEtcdSnapshotRequest>
+                    for PinEtcdSnapshotSvc<T> {
+                        type Response = super::EtcdSnapshot;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PinEtcdSnapshotRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::pin_etcd_snapshot(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PinEtcdSnapshotSvc(inner);
                         let codec = crate::codec::SmallBuffers::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

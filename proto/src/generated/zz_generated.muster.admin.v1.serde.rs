@@ -7754,6 +7754,12 @@ impl serde::Serialize for EtcdSnapshot {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdSnapshot", len)?;
         if true {
             #[allow(clippy::needless_borrow)]
@@ -7799,6 +7805,12 @@ impl serde::Serialize for EtcdSnapshot {
         if true {
             struct_ser.serialize_field("stalePki", &self.stale_pki)?;
         }
+        if true {
+            struct_ser.serialize_field("suspect", &self.suspect)?;
+        }
+        if true {
+            struct_ser.serialize_field("pins", &self.pins)?;
+        }
         struct_ser.end()
     }
 }
@@ -7826,6 +7838,8 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             "withoutQuorum",
             "stale_pki",
             "stalePki",
+            "suspect",
+            "pins",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -7842,6 +7856,8 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
             Generation,
             WithoutQuorum,
             StalePki,
+            Suspect,
+            Pins,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -7875,6 +7891,8 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             "generation" => Ok(GeneratedField::Generation),
                             "withoutQuorum" | "without_quorum" => Ok(GeneratedField::WithoutQuorum),
                             "stalePki" | "stale_pki" => Ok(GeneratedField::StalePki),
+                            "suspect" => Ok(GeneratedField::Suspect),
+                            "pins" => Ok(GeneratedField::Pins),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -7906,6 +7924,8 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                 let mut generation__ = None;
                 let mut without_quorum__ = None;
                 let mut stale_pki__ = None;
+                let mut suspect__ = None;
+                let mut pins__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Number => {
@@ -7991,6 +8011,18 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                             }
                             stale_pki__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Suspect => {
+                            if suspect__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("suspect"));
+                            }
+                            suspect__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Pins => {
+                            if pins__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pins"));
+                            }
+                            pins__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(EtcdSnapshot {
@@ -8006,6 +8038,8 @@ impl<'de> serde::Deserialize<'de> for EtcdSnapshot {
                     generation: generation__.unwrap_or_default(),
                     without_quorum: without_quorum__.unwrap_or_default(),
                     stale_pki: stale_pki__.unwrap_or_default(),
+                    suspect: suspect__.unwrap_or_default(),
+                    pins: pins__.unwrap_or_default(),
                 })
             }
         }
@@ -16095,6 +16129,153 @@ impl<'de> serde::Deserialize<'de> for PhaseTime {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.PhaseTime", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for PinEtcdSnapshotRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PinEtcdSnapshotRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("number", ToString::to_string(&self.number).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("unpin", &self.unpin)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for PinEtcdSnapshotRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "number",
+            "unpin",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Number,
+            Unpin,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "number" => Ok(GeneratedField::Number),
+                            "unpin" => Ok(GeneratedField::Unpin),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = PinEtcdSnapshotRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.PinEtcdSnapshotRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PinEtcdSnapshotRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut number__ = None;
+                let mut unpin__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Number => {
+                            if number__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("number"));
+                            }
+                            number__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Unpin => {
+                            if unpin__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unpin"));
+                            }
+                            unpin__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(PinEtcdSnapshotRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    number: number__.unwrap_or_default(),
+                    unpin: unpin__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.PinEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for PkiFile {

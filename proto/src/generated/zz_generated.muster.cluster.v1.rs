@@ -90,6 +90,9 @@ pub struct HealthGate {
     /// The Pods that must be Ready, on whichever Node they run.
     #[prost(message, repeated, tag = "2")]
     pub pods: ::prost::alloc::vec::Vec<PodSelector>,
+    /// Whether the pool's first updated node must start a new Pod. The default is true.
+    #[prost(bool, optional, tag = "3")]
+    pub probe: ::core::option::Option<bool>,
 }
 /// What the agent installs on a pool's machines after their approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -600,12 +600,18 @@ impl serde::Serialize for HealthGate {
         if !self.pods.is_empty() {
             len += 1;
         }
+        if self.probe.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HealthGate", len)?;
         if !self.delay.is_empty() {
             struct_ser.serialize_field("delay", &self.delay)?;
         }
         if !self.pods.is_empty() {
             struct_ser.serialize_field("pods", &self.pods)?;
+        }
+        if let Some(v) = self.probe.as_ref() {
+            struct_ser.serialize_field("probe", v)?;
         }
         struct_ser.end()
     }
@@ -619,12 +625,14 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
         const FIELDS: &[&str] = &[
             "delay",
             "pods",
+            "probe",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Delay,
             Pods,
+            Probe,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -648,6 +656,7 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
                         match value {
                             "delay" => Ok(GeneratedField::Delay),
                             "pods" => Ok(GeneratedField::Pods),
+                            "probe" => Ok(GeneratedField::Probe),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -669,6 +678,7 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
             {
                 let mut delay__ = None;
                 let mut pods__ = None;
+                let mut probe__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Delay => {
@@ -683,11 +693,18 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
                             }
                             pods__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Probe => {
+                            if probe__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("probe"));
+                            }
+                            probe__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(HealthGate {
                     delay: delay__.unwrap_or_default(),
                     pods: pods__.unwrap_or_default(),
+                    probe: probe__,
                 })
             }
         }

@@ -294,6 +294,9 @@ pub struct UpdateTarget {
     /// quorum.
     #[prost(bool, tag = "17")]
     pub force: bool,
+    /// Whether `update-kubelet` must roll back unless the updated node starts a new probe Pod.
+    #[prost(bool, tag = "18")]
+    pub probe: bool,
 }
 /// The desired VRRP configuration of one virtual IP on one control plane node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1869,6 +1869,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -1923,6 +1926,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
+        if true {
+            struct_ser.serialize_field("probe", &self.probe)?;
+        }
         struct_ser.end()
     }
 }
@@ -1950,6 +1956,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "software",
             "cleared_keys",
             "force",
+            "probe",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1971,6 +1978,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             Software,
             ClearedKeys,
             Force,
+            Probe,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2009,6 +2017,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "software" => Ok(GeneratedField::Software),
                             "cleared_keys" => Ok(GeneratedField::ClearedKeys),
                             "force" => Ok(GeneratedField::Force),
+                            "probe" => Ok(GeneratedField::Probe),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2045,6 +2054,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut software__ = None;
                 let mut cleared_keys__ = None;
                 let mut force__ = None;
+                let mut probe__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -2151,6 +2161,12 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             force__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Probe => {
+                            if probe__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("probe"));
+                            }
+                            probe__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -2171,6 +2187,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     software: software__,
                     cleared_keys: cleared_keys__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
+                    probe: probe__.unwrap_or_default(),
                 })
             }
         }

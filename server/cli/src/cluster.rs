@@ -47,6 +47,7 @@ pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
         | ClusterCommand::Resume { .. }
         | ClusterCommand::Snapshot(_)
         | ClusterCommand::Restore(_)
+        | ClusterCommand::AcceptData { .. }
         | ClusterCommand::Describe { .. } => Ok(()),
     }
 }
@@ -85,6 +86,9 @@ pub(super) async fn run(
         ClusterCommand::List => list(session, console).await?,
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
         ClusterCommand::Restore(args) => Box::pin(restore::run(&args, session, console)).await?,
+        ClusterCommand::AcceptData { name, yes } => {
+            Box::pin(restore::accept_data(&name, yes, session, console)).await?
+        }
         ClusterCommand::Snapshot(command) => Box::pin(etcd_backup::run(command, session, console)).await?,
         ClusterCommand::Describe { name } => {
             let cluster = session.cluster(&name).await?;

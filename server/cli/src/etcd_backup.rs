@@ -1,4 +1,4 @@
-//! `muster cluster snapshot`: takes, lists and exports etcd snapshots.
+//! `muster cluster snapshot`: takes, lists, pins and exports etcd snapshots.
 
 pub(crate) mod output;
 
@@ -6,11 +6,13 @@ use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
+use muster_proto::admin::v1::{
+    EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, PinEtcdSnapshotRequest, TakeEtcdSnapshotRequest,
+};
 use muster_secrets::backup::Encryptor;
 
 use crate::args::{BackupKeyArgs, SnapshotCommand};
-use crate::client::Session;
+use crate::client::{Session, request_id};
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
@@ -39,11 +41,32 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
             }
             Ok(())
         }
+        SnapshotCommand::Pin { name, number } => {
+            pin(
+                PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: false },
+                session,
+                console,
+            )
+            .await
+        }
+        SnapshotCommand::Unpin { name, number } => {
+            pin(
+                PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: true },
+                session,
+                console,
+            )
+            .await
+        }
         SnapshotCommand::Export { name, file, number, key } => {
             let request = ExportEtcdSnapshotRequest { cluster: name, number: number.unwrap_or_default() };
             export(&request, &file, &key, session, console).await
         }
     }
+}
+
+async fn pin(request: PinEtcdSnapshotRequest, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let snapshot = session.call(async |client| client.clusters().pin_etcd_snapshot(request.clone()).await).await?;
+    show(&[snapshot], true, console)
 }
 
 /// Takes a snapshot of the etcd member on `node`, which needs no quorum and need not be running.
@@ -87,6 +110,7 @@ fn show_taken(taken: EtcdSnapshot, console: &mut Console) -> Result<(), Failure>
         );
         return Err(Failure::new(Exit::Failed, problem));
     }
+    warn_if_suspect(&taken, console);
     warn_of_stale_pki(&taken, console);
     show(&[taken], true, console)
 }
@@ -127,6 +151,7 @@ async fn export(
         (path.display().to_string(), format_timestamp(snapshot.taken.as_ref()), plain(&snapshot.node_name));
     let message = format!("{name}: written; snapshot {number}, revision {revision}, taken {taken} by {node}");
     console.print_result("EtcdSnapshot", &snapshot, &name, &message)?;
+    warn_if_suspect(&snapshot, console);
     warn_of_stale_pki(&snapshot, console);
     if snapshot.simulated {
         console.warn("warning: this snapshot comes from a simulated machine and cannot be restored");
@@ -138,6 +163,16 @@ async fn export(
          docs/clusters/restore-etcd.md"
     });
     Ok(())
+}
+
+fn warn_if_suspect(snapshot: &EtcdSnapshot, console: &mut Console) {
+    if snapshot.suspect {
+        console.warn(&format!(
+            "warning: snapshot {} is suspect: it holds other or older data than the cluster had before; see \
+             docs/troubleshooting/etcd-data-changed.md",
+            snapshot.number
+        ));
+    }
 }
 
 fn warn_of_stale_pki(snapshot: &EtcdSnapshot, console: &mut Console) {

@@ -3,7 +3,7 @@
 //!
 //! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read kubeadm's
 //! ConfigMaps. It may list, evict and delete Pods to drain a node, and read Leases, EndpointSlices,
-//! DaemonSets and the CoreDNS Deployment to check the cluster's health.
+//! DaemonSets, the namespace `kube-system` and the CoreDNS Deployment to check the cluster's health.
 //! It may read `cluster-info` and revoke public access to it. In a cluster that
 //! Muster created, it may also delete kubeadm's two CSR auto-approval bindings.
 //!
@@ -231,6 +231,7 @@ fn cluster_role() -> Value {
         "rules": [
             { "apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch", "patch", "delete"] },
             { "apiGroups": [""], "resources": ["pods"], "verbs": ["list", "delete"] },
+            { "apiGroups": [""], "resources": ["namespaces"], "resourceNames": [NAMESPACE], "verbs": ["list"] },
             { "apiGroups": ["apps"], "resources": ["daemonsets"], "verbs": ["get"] },
             { "apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"] },
             { "apiGroups": [""], "resources": ["configmaps"], "resourceNames": [CONFIG_MAP], "verbs": ["get"] },
@@ -409,6 +410,7 @@ mod tests {
             ("pods", "list,delete"),
             ("pods/eviction", "create"),
             ("leases", "get"),
+            ("namespaces", "list"),
             ("endpointslices", "list"),
             ("daemonsets", "get"),
             ("deployments", "get"),

@@ -48,7 +48,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     // certificate are derived from the caller's role.
     (CLUSTERS, Viewer, Own, "ListClusters ApplyCluster IssueClusterCertificate"),
     (CLUSTERS, Admin, Own, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
-    (CLUSTERS, Admin, Own, "TakeEtcdSnapshot ExportEtcdSnapshot RestoreCluster"),
+    (CLUSTERS, Admin, Own, "TakeEtcdSnapshot ExportEtcdSnapshot PinEtcdSnapshot RestoreCluster AcceptEtcdData"),
     (CLUSTERS, Admin, Own, "PlanUpgrade UpgradeCluster PauseMaintenance ResumeMaintenance CancelRollout"),
     (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
     (NODES, Viewer, Own, "ListNodes FollowLogs"),

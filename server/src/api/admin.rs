@@ -128,6 +128,14 @@ impl ClusterService for Admin {
         .await
     }
 
+    async fn accept_etcd_data(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        etcd_backup::api::accept_data(&self.server, confine(&self.server, request)?).await
+    }
+
+    async fn pin_etcd_snapshot(&self, request: Request<PinEtcdSnapshotRequest>) -> RpcResult<EtcdSnapshot> {
+        etcd_backup::api::pin(&self.server, confine(&self.server, request)?).await
+    }
+
     async fn take_etcd_snapshot(
         &self,
         request: Request<TakeEtcdSnapshotRequest>,

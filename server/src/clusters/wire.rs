@@ -68,14 +68,15 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         initialised: cluster.initialised,
         control_planes_ready: nodes(state, cluster, Role::ControlPlane, Node::counts_as_ready),
         control_planes_disconnected: nodes(state, cluster, Role::ControlPlane, |node| node.disconnection().is_some()),
-        control_planes_desired: desired_count(&cluster.spec, Role::ControlPlane),
+        control_planes_desired: desired_count(state, cluster, Role::ControlPlane),
         workers_ready: nodes(state, cluster, Role::Worker, Node::counts_as_ready),
         workers_disconnected: nodes(state, cluster, Role::Worker, |node| node.disconnection().is_some()),
-        workers_desired: desired_count(&cluster.spec, Role::Worker),
+        workers_desired: desired_count(state, cluster, Role::Worker),
         warnings: warnings
             .chain(cluster_version::spec_lag_warning(cluster))
             .chain(spec::unmanaged_kubelet_warning(cluster))
             .chain(maintenance::wire::skipped(state, cluster))
+            .chain(state.probe_warning(cluster).map(|warning| warning.to_string()))
             .collect(),
         cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {
             Some(true) => "public".into(),
@@ -130,10 +131,19 @@ fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool
 }
 
 /// Returns the desired number of nodes with `role`. Each pool contributes its `count` or the number
-/// of nodes that it lists by name, whichever is larger.
-fn desired_count(spec: &ClusterSpec, role: Role) -> u32 {
-    let pools = spec.pools.iter().filter(|pool| pool.role == role);
-    pools.map(|pool| pool.count.max(count(pool.nodes.len()))).fold(0, u32::saturating_add)
+/// of nodes that it lists by name, whichever is larger. Without a `count`, all of its joined nodes
+/// that are not being removed are desired.
+fn desired_count(state: &State, cluster: &Cluster, role: Role) -> u32 {
+    let of_pool = |pool: &muster_cluster::Pool| {
+        let stays = |node: &&Node| {
+            node.placement().is_some_and(|place| place.pool == pool.name)
+                && node.has_joined()
+                && node.maintenance.removal.is_none()
+        };
+        let wanted = if pool.count > 0 { pool.count } else { count(state.nodes_of(&cluster.id).filter(stays).count()) };
+        wanted.max(count(pool.nodes.len()))
+    };
+    cluster.spec.pools.iter().filter(|pool| pool.role == role).map(of_pool).fold(0, u32::saturating_add)
 }
 
 fn count(total: usize) -> u32 {

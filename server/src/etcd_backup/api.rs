@@ -1,20 +1,30 @@
-//! RPCs that take, export and download etcd snapshots. The work runs inside the response stream, because it
-//! can exceed the RPC timeout.
+//! RPCs that take, pin, export and download etcd snapshots, and accept etcd's data. Transfers run inside the
+//! response stream, because they can exceed the RPC timeout.
 
-use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, TakeEtcdSnapshotRequest};
+use muster_proto::admin::v1::{
+    Cluster, EtcdSnapshot, EtcdSnapshotPart, ExportEtcdSnapshotRequest, MaintenanceRequest, PinEtcdSnapshotRequest,
+    TakeEtcdSnapshotRequest,
+};
 use muster_proto::join::v1::SnapshotPart;
-use muster_state::{ClusterId, NodeId, State, record::Snapshot};
+use muster_state::{
+    ClusterId, NodeId, Refusal, State,
+    command::{AcceptEtcdData, PinSnapshot},
+    record::Snapshot,
+};
 use tonic::{Request, Response, Status};
 
 use super::{Download, Export, Taken};
 use crate::api::admin::{
     RpcResult,
-    call::read_request,
+    call::{read_mutation, read_request},
     resolve,
     stream::{self, ResponseStream, StreamClosed, StreamSender},
 };
 use crate::{
-    api::{caller, status::operation_status},
+    api::{
+        caller,
+        status::{operation_status, propose_status},
+    },
     context::{OperationError, Server},
 };
 
@@ -47,6 +57,27 @@ pub(crate) fn take(
 fn control_plane(state: &State, cluster: &ClusterId, text: &str) -> Result<NodeId, OperationError> {
     let named = state.joined_control_planes(cluster).find(|node| node.label() == text).map(|node| node.id.clone());
     named.map_or_else(|| resolve::node(state, "node", text).map(|node| node.id.clone()), Ok)
+}
+
+/// Pins or unpins an etcd snapshot.
+pub(crate) async fn pin(server: &Server, request: Request<PinEtcdSnapshotRequest>) -> RpcResult<EtcdSnapshot> {
+    let (request, PinEtcdSnapshotRequest { cluster: name, number, unpin, .. }) = read_mutation(server, request)?;
+    let (id, ceiling_bytes) = (cluster(server, &name)?, server.snapshots.ceiling_bytes());
+    let command = PinSnapshot { cluster: id.clone(), number, pinned: !unpin, ceiling_bytes };
+    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    let rendered = server.store.read(|state| {
+        let snapshot = state.cluster(&id)?.snapshots.kept.iter().find(|snapshot| snapshot.number == number);
+        snapshot.map(|it| super::wire::render(state, it)).ok_or_else(|| Refusal::not_found("snapshot", number))
+    });
+    rendered.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+}
+
+/// Accepts the data that a cluster's etcd holds now.
+pub(crate) async fn accept_data(server: &Server, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+    let (request, body) = read_mutation(server, request)?;
+    let id = cluster(server, &body.cluster)?;
+    server.store.propose_for(request, AcceptEtcdData { cluster: id.clone() }).await.map_err(propose_status)?;
+    crate::maintenance::api::cluster_response(server, &id)
 }
 
 /// Streams the etcd snapshot of a running restore to the calling node.

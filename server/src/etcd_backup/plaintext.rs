@@ -24,7 +24,7 @@ pub(super) struct Plaintext {
 }
 
 impl Plaintext {
-    /// Opens an intact copy of snapshot `number`, or of the newest snapshot if `number` is 0.
+    /// Opens an intact copy of snapshot `number`, or of the newest good snapshot if `number` is 0.
     ///
     /// # Errors
     /// Returns an error if the snapshot does not exist, or no reachable server has an intact copy.

@@ -1,6 +1,6 @@
 //! Receives the chunks of an etcd snapshot from a control-plane node.
 
-use muster_cluster::claim;
+use muster_cluster::{claim, etcd::DataIdentity};
 use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
 
 use super::verify::Verifier;
@@ -71,6 +71,10 @@ pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignEr
         etcd_version: claim::word(&info.etcd_version),
         simulated,
         stale_pki: stale_pki.unwrap_or_default(),
+        identity: DataIdentity {
+            kube_system_uid: claim::word(&info.identity.kube_system_uid),
+            etcd_cluster_id: claim::word(&info.identity.etcd_cluster_id),
+        },
     };
     Ok(server.store.propose(RecordSnapshot { node, id, content, server: server.id, ceiling_bytes }).await?)
 }

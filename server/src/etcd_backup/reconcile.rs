@@ -64,8 +64,8 @@ pub async fn keep(server: Server) {
     }
 }
 
-/// Returns the etcd snapshots that server `own` should store, with the newest of each cluster
-/// first. A server that is no longer assigned to store snapshots keeps its copies until enough
+/// Returns the etcd snapshots that server `own` should store, with the pinned ones and the newest
+/// good one of each cluster first, and suspect ones last. A server that is no longer assigned to store snapshots keeps its copies until enough
 /// other servers have them.
 fn wanted(state: &State, own: u64) -> Vec<Wanted> {
     let (is_keeper, mut all) = (state.snapshot_keepers().contains(&own), Vec::new());
@@ -75,9 +75,14 @@ fn wanted(state: &State, own: u64) -> Vec<Wanted> {
             let copies = state.holders(snapshot).count();
             if is_keeper || (snapshot.servers.contains(&own) && copies <= COPIES) {
                 let is_needed = cluster.is_restoring() && cluster.restore_snapshot() == Some(snapshot.number);
-                all.push(Wanted { rank: if is_needed { 0 } else { rank }, snapshot: snapshot.clone() });
+                let rank = match snapshot.suspect {
+                    _ if is_needed || !snapshot.pins.is_empty() => 0,
+                    true => usize::MAX,
+                    false => rank,
+                };
+                all.push(Wanted { rank, snapshot: snapshot.clone() });
             }
-            rank += usize::from(copies > 0);
+            rank += usize::from(copies > 0 && !snapshot.suspect);
         }
     }
     all.sort_by_key(|it| it.rank);
@@ -191,6 +196,7 @@ mod tests {
             etcd_version: String::new(),
             simulated: false,
             stale_pki: Vec::new(),
+            identity: muster_cluster::etcd::DataIdentity::default(),
         };
         let (key, node) = (SnapshotKey { id: rank.to_string(), secret }, NodeName::parse("cp1").unwrap());
         Wanted {
@@ -204,6 +210,8 @@ mod tests {
                 generation: 1,
                 without_quorum: false,
                 servers: BTreeSet::new(),
+                suspect: false,
+                pins: BTreeSet::new(),
             },
         }
     }

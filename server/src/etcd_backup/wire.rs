@@ -37,6 +37,8 @@ pub fn render(state: &State, snapshot: &Snapshot) -> EtcdSnapshot {
         generation: snapshot.generation,
         without_quorum: snapshot.without_quorum,
         stale_pki: snapshot.content.stale_pki.clone(),
+        suspect: snapshot.suspect,
+        pins: snapshot.pins.iter().map(ToString::to_string).collect(),
     }
 }
 

@@ -52,7 +52,8 @@ pub(super) fn key_digest(recipient: &Recipient) -> Digest {
 }
 
 /// Builds a backup from one consistent copy of the state. It contains every write that this server
-/// has applied and, if `with_snapshots`, each cluster's newest available etcd snapshot.
+/// has applied and, if `with_snapshots`, each cluster's newest available etcd snapshot that is not
+/// suspect.
 ///
 /// # Errors
 /// Returns the errors of [`seal`].
@@ -104,7 +105,7 @@ fn root_key(state: &State, sealer: &Sealer) -> anyhow::Result<SecretBytes> {
 }
 
 async fn newest_available<'a>(server: &Server, cluster: &'a Cluster) -> Option<(&'a Snapshot, Source)> {
-    for snapshot in cluster.snapshots.kept.iter().rev() {
+    for snapshot in cluster.snapshots.good().rev() {
         if let Some(source) = Source::open(server, snapshot).await {
             return Some((snapshot, source));
         }

@@ -21,7 +21,7 @@ use muster_state::{
 
 use self::client::EtcdError;
 pub(crate) use self::observer::{Observed, Observer};
-use super::{cluster_change_filter, health, task::Shared};
+use super::{cluster_change_filter, etcd_data, health, task::Shared};
 use crate::{context::Server, store::ProposeError};
 
 /// The interval between etcd checks while a node is joining etcd or a member is being removed.
@@ -40,7 +40,14 @@ pub(super) async fn monitor(shared: &Shared) {
     let mut watcher = Watcher { server, id, observer: Observer::new(server, id), failures: 0 };
     loop {
         let after = server.store.read(|state| state.last_event);
+        let mut probe = etcd_data::begin(server, id);
         let observed = Box::pin(watcher.observer.observe()).await;
+        if let Observed::Report(report) = &observed {
+            probe.identity.etcd_cluster_id = muster_cluster::claim::word(report.cluster_id().unwrap_or_default());
+            if let Err(err) = etcd_data::record(server, probe).await {
+                tracing::debug!(cluster = %id, %err, "failed to record etcd's cluster ID");
+            }
+        }
         let is_healthy = health::record_etcd(shared, &observed).await;
         if let Err(err) = Box::pin(watcher.act(after, observed)).await {
             tracing::debug!(cluster = %id, %err, "failed to record an etcd observation");

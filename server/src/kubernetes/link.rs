@@ -22,6 +22,7 @@ use super::{
     backoff::Backoff,
     certificates, cluster_info, csr,
     error::LinkError,
+    etcd_data::{self, HighestRevision},
     http_calls::{Readiness, readiness},
     is_cluster_or_node_change, manifests,
     nodes::{self, NodeWatch},
@@ -55,6 +56,7 @@ struct Link<'a> {
     disconnected: Instant,
     needs_rights: bool,
     repaired: Option<Instant>,
+    highest_revision: HighestRevision,
 }
 
 /// Keeps the leader connected to one cluster's API until the future is dropped.
@@ -68,6 +70,7 @@ pub(super) async fn maintain(shared: &Shared) {
         disconnected,
         needs_rights: false,
         repaired: None,
+        highest_revision: HighestRevision::default(),
     };
     let mut backoff = Backoff::new();
     loop {
@@ -156,6 +159,8 @@ impl Link<'_> {
                 Box::pin(settings::run(&client, server, id)),
                 Box::pin(maintenance::kubernetes::reconcile(&client, server, id)),
                 Box::pin(maintenance::kubernetes::publish::reconcile(&client, server, id)),
+                Box::pin(maintenance::kubernetes::probe::reconcile(&client, server, id)),
+                Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),
                 Box::pin(heartbeat(shared, &access, &client)),
                 only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired))),
                 Box::pin(async {

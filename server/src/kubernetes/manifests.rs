@@ -34,7 +34,8 @@ const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
 /// committed to the Raft log.
 pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let due = |state: &State| {
-        let cluster = state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated())?;
+        let cluster =
+            state.clusters.get(id).filter(|cluster| !cluster.may_be_outdated() && !cluster.has_changed_data())?;
         Some((cluster.manifests_due()?, Box::new(cluster.clone())))
     };
     let mut failures = 0;

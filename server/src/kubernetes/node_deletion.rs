@@ -26,7 +26,7 @@ pub(super) async fn reconcile(client: &Client, store: &StateStore, id: &ClusterI
     let mut recorded = None;
     loop {
         let due = |state: &State| {
-            let names = &state.clusters.get(id)?.nodes_to_delete;
+            let names = &state.clusters.get(id).filter(|cluster| !cluster.has_changed_data())?.nodes_to_delete;
             (!names.is_empty()).then(|| names.iter().take(BATCH_MAX).cloned().collect::<Vec<_>>())
         };
         let Ok(names) = store.until(cluster_change_filter(id), due).await else {

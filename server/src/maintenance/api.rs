@@ -156,7 +156,7 @@ pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRol
     }
 }
 
-fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
+pub(crate) fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
     let now_ms = server.store.now_ms();
     let rendered =
         server.store.read(|state| state.cluster(id).map(|found| clusters::wire::render(state, found, now_ms)));

@@ -8,6 +8,7 @@ mod gates;
 pub(crate) mod plan;
 mod pod;
 pub(crate) mod preflight;
+pub(crate) mod probe;
 pub(crate) mod publish;
 
 use std::{convert::Infallible, time::Duration};

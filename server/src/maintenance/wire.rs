@@ -119,6 +119,11 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
                     "apply the current cluster file: muster cluster apply -f FILE; if the backup is current: {resume}"
                 )
             }
+            PauseReason::DataChanged => format!(
+                "to return to the last good snapshot: muster cluster restore {0}; to keep the data, as after a manual \
+                 restore: muster cluster accept-data {0}",
+                cluster.spec.name
+            ),
             PauseReason::ClockMismatch => {
                 format!(
                     "correct the clock that is wrong, and the pause ends automatically; or, to accept the \
@@ -401,6 +406,7 @@ fn current_activity(state: &State, node: &Node) -> String {
         Step::Draining | Step::Verifying if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
         Step::Draining => "it is being drained",
         Step::Working if node.has_left() => "it is being removed",
+        Step::Drained if turn.awaits_probe() => "it is drained, and starts a probe Pod before its update",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
         Step::Returning if node.is_control_plane() => {
             "it has rebooted; its static Pods and all etcd members must be healthy"

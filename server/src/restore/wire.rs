@@ -72,5 +72,10 @@ fn warnings(cluster: &Cluster, snapshot: &Snapshot) -> Vec<String> {
         )
     });
     let of_rollout = cluster.maintenance.running().map(|it| format!("the rollout of {} is cancelled", it.target()));
-    [of_version, of_generation, of_rollout].into_iter().flatten().collect()
+    let of_data = match (snapshot.suspect, cluster.has_changed_data()) {
+        (true, _) => Some("this snapshot is suspect: it holds other or older data than the cluster had before it"),
+        (false, true) => Some("etcd holds other or older data than before, and all of that data is replaced"),
+        (false, false) => None,
+    };
+    [of_data.map(str::to_owned), of_version, of_generation, of_rollout].into_iter().flatten().collect()
 }

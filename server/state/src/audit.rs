@@ -106,6 +106,9 @@ impl Action {
                 by = it.caller.to_message();
                 msg::snapshot_with_keys(&it.number, &cluster(&it.cluster))
             }
+            Command::AcceptEtcdData(it) => msg::cluster(&cluster(&it.cluster)),
+            Command::PinSnapshot(it) if it.pinned => msg::snapshot_pin(&it.number, &cluster(&it.cluster)),
+            Command::PinSnapshot(it) => msg::snapshot_unpin(&it.number, &cluster(&it.cluster)),
             Command::RestoreCluster(it) => msg::restore_from_snapshot(&it.snapshot, &cluster(&it.cluster)),
             Command::AddUser(it) => {
                 by = it.server.map_or(by, |server| msg::server(&server));
@@ -157,6 +160,8 @@ impl Action {
             | Command::BeginSnapshot(_)
             | Command::RecordSnapshot(_)
             | Command::RecordSnapshotCopies(_)
+            | Command::ObserveEtcdData(_)
+            | Command::RecordProbe(_)
             | Command::ReplaceCertificateKey(_)
             | Command::RecordTokenMisuse(_)
             | Command::Sweep(_)

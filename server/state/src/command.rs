@@ -258,6 +258,10 @@ commands! {
     AddArtifact: Adds -> (),
     DeleteArtifact: Spares -> (),
     RecordArtifactCopies: Spares -> (),
+    ObserveEtcdData: Spares -> (),
+    AcceptEtcdData: Spares -> (),
+    PinSnapshot: Spares -> (),
+    RecordProbe: Changes -> (),
 }
 
 pub use crate::artifacts::commands::{AddArtifact, DeleteArtifact, RecordArtifactCopies};
@@ -296,6 +300,8 @@ pub use crate::etcd_backup::commands::BeginSnapshot;
 pub use crate::etcd_backup::commands::RecordSnapshot;
 pub use crate::etcd_backup::commands::RecordSnapshotCopies;
 pub use crate::etcd_backup::commands::ReleaseSnapshot;
+pub use crate::etcd_backup::identity::{AcceptEtcdData, ObserveEtcdData};
+pub use crate::etcd_backup::pins::PinSnapshot;
 pub use crate::fleet::backups::{BeginBackup, RecordBackup, RecordBackupSchedule, RequestBackup};
 pub use crate::fleet::commands::CreateFleet;
 pub use crate::fleet::commands::DistributeDataKeys;
@@ -344,6 +350,7 @@ pub use crate::maintenance::commands::maintain_nodes::NodeAction;
 pub use crate::maintenance::commands::record_automatic_plan::RecordAutomaticPlan;
 pub use crate::maintenance::commands::record_key_check::{KeyCheck, RecordKeyCheck};
 pub use crate::maintenance::commands::start_rollout::StartRollout;
+pub use crate::maintenance::probe::RecordProbe;
 pub use crate::nodes::commands::LockNode;
 pub use crate::nodes::commands::ObserveNodes;
 pub use crate::nodes::commands::RecordDisconnection;

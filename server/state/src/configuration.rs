@@ -229,7 +229,7 @@ impl State {
             Some(msg::restore_holds_joins(&cluster.spec.name))
         } else if cluster.configuration.is_changing_endpoint() {
             Some(msg::waiting_for_endpoint(&cluster.spec.kubernetes.endpoint))
-        } else if let Some(why) = cluster.why_endpoint_is_needed() {
+        } else if let Some(why) = cluster.why_endpoint_is_needed().or_else(|| cluster.why_learner_lacks_space()) {
             Some(why)
         } else if is_ending || record.changes_control_planes() {
             Some(msg::waiting_for_upgrade())

@@ -8,6 +8,8 @@ pub mod record;
 
 use std::net::IpAddr;
 
+use muster_cluster::condition::ClusterCondition;
+
 use crate::{
     ClusterId, NodeId, Phase, State,
     message::{Message, msg},
@@ -16,6 +18,18 @@ use crate::{
 
 /// The etcd peer port that kubeadm configures.
 const PEER_PORT: u16 = 2380;
+/// The reason of the `EtcdSpaceAvailable` condition if a new member's quota would be too small for
+/// the database.
+pub const JOIN_QUOTA_TOO_SMALL: &str = "JoinQuotaTooSmall";
+
+impl Cluster {
+    /// Returns why no etcd learner may be added, if its quota would be too small for the database. Its
+    /// `NOSPACE` alarm would stop all writes, and outlast its removal.
+    pub(crate) fn why_learner_lacks_space(&self) -> Option<Message> {
+        let condition = self.health.conditions.get(&ClusterCondition::EtcdSpaceAvailable)?;
+        (condition.reason == JOIN_QUOTA_TOO_SMALL).then(|| msg::etcd_join_lacks_space(&condition.message))
+    }
+}
 
 /// Returns the quorum size for the given number of voters.
 pub const fn quorum(voters: usize) -> usize {
@@ -117,6 +131,10 @@ impl State {
             return Some(msg::etcd_join_waits_for_node(&other.label(), &why));
         }
         let record = self.clusters.get(cluster)?;
+        // A node that resumes a step may already be a member.
+        if let Some(why) = record.why_learner_lacks_space().filter(|_| self.former_member(node).is_none()) {
+            return Some(why);
+        }
         let view = record.etcd.as_ref()?;
         let name = &record.spec.name;
         // The member at the address of a node that resumes a step is its own.

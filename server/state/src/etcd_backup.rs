@@ -2,7 +2,9 @@
 //! which servers store it, and for how long. See docs/clusters/etcd-snapshots.md.
 
 pub(crate) mod commands;
+pub(crate) mod identity;
 pub(crate) mod messages;
+pub(crate) mod pins;
 pub(crate) mod record;
 
 use std::collections::BTreeSet;
@@ -87,8 +89,13 @@ impl State {
         with(ServerStatus::Voter).chain(with(ServerStatus::Learner)).take(voters.max(COPIES)).collect()
     }
 
-    /// Returns the cluster's newest etcd snapshot that at least one server stores.
+    /// Returns the cluster's newest etcd snapshot that is not suspect, and that a server stores.
     pub fn newest_snapshot<'a>(&'a self, cluster: &'a Cluster) -> Option<&'a Snapshot> {
+        cluster.snapshots.good().rfind(|snapshot| self.holders(snapshot).next().is_some())
+    }
+
+    /// Returns the cluster's newest etcd snapshot that a server stores, even if it is suspect.
+    fn last_stored_snapshot<'a>(&'a self, cluster: &'a Cluster) -> Option<&'a Snapshot> {
         cluster.snapshots.kept.iter().rfind(|snapshot| self.holders(snapshot).next().is_some())
     }
 
@@ -101,7 +108,8 @@ impl State {
         }
         let steps = self.joined_control_planes(&cluster.id).flat_map(|node| &node.steps);
         let joined_ms = steps.filter(|step| step.kind.ends_join()).map(|step| step.finished_ms).min();
-        let newest = self.newest_snapshot(cluster).or(cluster.snapshots.kept.last().filter(|_| joined_ms.is_none()));
+        let newest =
+            self.last_stored_snapshot(cluster).or(cluster.snapshots.kept.last().filter(|_| joined_ms.is_none()));
         newest.map(|snapshot| snapshot.taken_ms).or(joined_ms)
     }
 
@@ -117,13 +125,14 @@ impl State {
         })
     }
 
-    /// Checks whether a cluster's etcd snapshot should start now: hourly, and after each rollout, so
-    /// that the newest snapshot matches the configuration in effect.
+    /// Checks whether a cluster's etcd snapshot should start now: hourly, and after each rollout or
+    /// acceptance of other data, so that the newest snapshot matches what the cluster runs.
     pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
         let Some(since_ms) = self.snapshot_pending_since(cluster) else { return false };
-        let period_ms = if self.newest_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
+        let period_ms = if self.last_stored_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
         let asked_ms = cluster.snapshots.asked_ms;
         let ended_ms = cluster.maintenance.rollout.as_ref().map_or(0, |rollout| rollout.ended_ms);
+        let ended_ms = ended_ms.max(cluster.etcd_data.accepted_ms);
         let is_outdated = now_ms >= since_ms.saturating_add(period_ms) || since_ms < ended_ms;
         (asked_ms < ended_ms || (is_outdated && now_ms >= asked_ms.saturating_add(SNAPSHOT_DELAY_MS)))
             && self.snapshot_in_progress(cluster, now_ms).is_none()
@@ -176,22 +185,26 @@ impl State {
         Ok(place)
     }
 
-    /// Returns the snapshots that must not be pruned: the newest one, the newest one that is
-    /// stored on enough servers, and the one that the running or last restore uses.
+    /// Returns the snapshots that must not be pruned: the newest one, the newest good one, the newest
+    /// good one that is stored on enough servers, the pinned ones, and the one that the running or last
+    /// restore uses.
     fn protected_snapshots<'a>(&self, cluster: &'a Cluster) -> Vec<&'a Snapshot> {
         let kept = &cluster.snapshots.kept;
-        let safest = kept.iter().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
-        let numbers = [safest.map(|it| it.number), kept.last().map(|it| it.number), cluster.restore_snapshot()];
-        kept.iter().filter(|snapshot| numbers.contains(&Some(snapshot.number))).collect()
+        let safest = cluster.snapshots.good().max_by_key(|snapshot| self.holders(snapshot).count().min(COPIES));
+        let numbers = [safest, self.newest_snapshot(cluster), kept.last()].map(|it| it.map(|it| it.number));
+        let is_named = |number| numbers.contains(&number) || cluster.restore_snapshot() == number;
+        kept.iter().filter(|snapshot| !snapshot.pins.is_empty() || is_named(Some(snapshot.number))).collect()
     }
 
     /// Prunes the snapshots of cluster `id` by age. Then, while the snapshots of all clusters
     /// exceed `ceiling` bytes in total, drops the oldest of the cluster that uses the most space.
+    /// Suspect snapshots go first, and no good one expires while a cluster's data has changed.
     pub(crate) fn prune_snapshots(&mut self, id: &ClusterId, ceiling: u64, now_ms: u64) {
         let bytes = |cluster: &Cluster| cluster.snapshots.kept.iter().map(|it| it.content.bytes).sum::<u64>();
         loop {
             let by_age = self.clusters.get(id).and_then(|cluster| {
-                let mut may_go = self.prunable_snapshots(cluster);
+                let mut may_go =
+                    self.prunable_snapshots(cluster).filter(|it| it.suspect || !cluster.has_changed_data());
                 Some((cluster.id.clone(), may_go.find(|it| !is_retained(it, &cluster.snapshots.kept, now_ms))?.number))
             });
             let by_size = || {
@@ -210,15 +223,18 @@ impl State {
 
     fn prunable_snapshots<'a>(&self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Snapshot> + use<'a> {
         let staying = self.protected_snapshots(cluster);
-        cluster.snapshots.kept.iter().filter(move |it| staying.iter().all(|stays| stays.number != it.number))
+        let suspect = cluster.snapshots.kept.iter().filter(|it| it.suspect);
+        suspect.chain(cluster.snapshots.good()).filter(move |it| staying.iter().all(|stays| stays.number != it.number))
     }
 }
 
 /// Checks whether the retention policy keeps a snapshot: it is one of the newest, the last of its
 /// hour within the past day, or the last of its day (UTC) within the past week. A snapshot without
-/// quorum displaces no other, and is kept for a week, because it can undo a restore.
+/// quorum displaces no other, and is kept for a week, because it can undo a restore. A suspect
+/// snapshot displaces only other suspect ones.
 fn is_retained(snapshot: &Snapshot, all: &[Snapshot], now_ms: u64) -> bool {
-    let later = || all.iter().filter(|other| other.number > snapshot.number && !other.without_quorum);
+    let displaces = |other: &&Snapshot| !other.without_quorum && (snapshot.suspect || !other.suspect);
+    let later = || all.iter().filter(|other| other.number > snapshot.number).filter(displaces);
     let is_last_of = |span_ms: u64| later().all(|other| other.taken_ms / span_ms != snapshot.taken_ms / span_ms);
     let age_ms = now_ms.saturating_sub(snapshot.taken_ms);
     later().count() < NEWEST_KEPT

@@ -84,7 +84,7 @@ impl State {
     /// An interrupted update (`unfinished`) is retried first, using the pool's current labels and
     /// taints. Otherwise the result is that of [`State::relabel_due`].
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
-        if cluster.may_be_outdated() {
+        if cluster.may_be_outdated() || cluster.has_changed_data() {
             return None;
         }
         let again = unfinished.and_then(|unfinished| {

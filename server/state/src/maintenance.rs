@@ -18,6 +18,7 @@ mod gates;
 pub(crate) mod messages;
 mod observe;
 mod planner;
+pub mod probe;
 pub mod record;
 mod recovery;
 mod reports;
@@ -210,8 +211,12 @@ impl State {
         let mut nodes: Vec<&Node> = self.nodes_of(&cluster.id).collect();
         nodes.sort_by_cached_key(|node| node.placement().map(|place| &place.name));
         let view = self.view_of(cluster, &nodes, now_ms);
-        let mut plan = plan(&view);
-        plan.round |= record.cordon_check.is_some();
+        let mut plan = if cluster.has_changed_data() {
+            Plan { waits: vec![Wait::Paused], ..Plan::default() }
+        } else {
+            plan(&view)
+        };
+        plan.round |= record.cordon_check.is_some() && !cluster.has_changed_data();
         let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.survey_ms < upgrade.survey_from_ms);
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));

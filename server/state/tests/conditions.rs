@@ -244,3 +244,18 @@ fn api_server_and_etcd_member_of_a_node_are_reported_ready_only_if_seen_to_be_he
         assert_eq!(parts(NotApplicable, "NoAccess", &[]), ["NotApplicable/NoAccess"; 3]);
     }
 }
+
+#[test]
+fn no_control_plane_joins_while_its_etcd_quota_would_be_too_small() {
+    let (mut world, c1) = (World::busy(), "c1".into());
+    world.settle();
+    let new = world.control_plane(7, "cp4");
+    for (reason, is_blocked) in [(muster_state::etcd::JOIN_QUOTA_TOO_SMALL, true), ("NearQuota", false)] {
+        world.done(observed(EtcdSpaceAvailable, False, reason, &[]));
+        let reasons = [
+            world.state.why_control_planes_wait(&world.state.clusters[&c1]),
+            world.state.etcd_join_blocker(&c1, world.node(&new)),
+        ];
+        assert_eq!(reasons.map(|why| why.is_some_and(|why| why.to_string().contains("cluster file"))), [is_blocked; 2]);
+    }
+}

@@ -150,6 +150,28 @@ fn snapshot_of_a_restore_is_not_pruned() {
 }
 
 #[test]
+fn restore_ends_the_pause_for_changed_data_only_when_it_replaces_that_data() {
+    use crate::etcd_data::probe;
+    let mut world = with_snapshot();
+    world.done(probe(&world, ("uid", "e1", 1_000)));
+    world.done(probe(&world, ("new", "e1", 381)));
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::failed("truncated"));
+    assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::DataChanged));
+
+    world.done(restore(&[]));
+    let late = probe(&world, ("new", "e1", 400));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    (1..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    world.report(&id(1), driver::done(None));
+    advance(&mut world);
+    world.done(late);
+    world.done(probe(&world, ("uid", "e2", 1 << 50)));
+    assert_eq!((record(&world).stage, cluster(&world).safety_pause()), (RestoreStage::Rejoin, None));
+    assert_eq!(cluster(&world).etcd_data.identity.etcd_cluster_id, "e2");
+}
+
+#[test]
 fn refused_snapshot_stops_nothing_and_supersedes_no_machine() {
     let mut world = with_snapshot();
     disconnect(&mut world, &id(3));

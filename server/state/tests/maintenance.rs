@@ -7,6 +7,7 @@ mod gates;
 mod health;
 mod histories;
 pub(crate) mod keys;
+mod probe;
 mod reboots;
 mod recovery;
 mod removal;
@@ -132,6 +133,7 @@ impl Fleet {
             hello.preflight.control_plane_digest = last.control_plane_digest;
             hello.preflight.kubelet_digest = last.kubelet_digest;
             hello.preflight.api_endpoints = last.api_endpoints;
+            hello.preflight.sandbox_image = last.sandbox_image;
         }
         change(&mut hello);
         self.world.done(hello);

@@ -183,6 +183,17 @@ impl World {
 }
 
 #[test]
+fn machine_that_joined_again_after_the_backup_resumes_at_its_own_attempt() {
+    let (mut world, id) = (World::busy(), NodeId::from("01node"));
+    world.settle();
+    restore(&mut world);
+    let queued = world.enrol_as(1, "01again", 101, None).node;
+    world.state.nodes.get_mut(&queued).unwrap().facts.was_attempt = 3;
+    world.approve(&queued, |_| ()).expect("approved");
+    assert_eq!((world.node(&id).attempt, world.node(&id).phase), (3, Phase::Ready));
+}
+
+#[test]
 fn machine_approved_again_after_a_restore_becomes_ready_without_rejoining_the_cluster() {
     let mut world = World::busy();
     world.settle();

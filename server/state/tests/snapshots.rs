@@ -2,7 +2,10 @@
 
 use muster_state::{
     ClusterId, JobId, NodeId, Refusal, SecretName,
-    command::{AdoptNode, BeginSnapshot, RecordHello, RecordSnapshot, RecordSnapshotCopies, ReleaseSnapshot, Report},
+    command::{
+        AdoptNode, BeginSnapshot, PinSnapshot, RecordHello, RecordSnapshot, RecordSnapshotCopies, ReleaseSnapshot,
+        Report,
+    },
     record::{Attachment, Cluster, JobKind, SnapshotContent, SnapshotKey},
 };
 
@@ -29,12 +32,13 @@ pub(crate) fn record(number: u64, ceiling_bytes: u64) -> RecordSnapshot {
         etcd_version: "3.6.5".into(),
         simulated: true,
         stale_pki: Vec::new(),
+        identity: muster_cluster::etcd::DataIdentity::default(),
     };
     RecordSnapshot { node: "01node".into(), id: id(number), content, server: 1, ceiling_bytes }
 }
 
 /// Returns a fleet with 2 voters and a cluster whose control planes are connected.
-fn formed() -> World {
+pub(crate) fn formed() -> World {
     let mut world = World::busy();
     world.settle();
     world.done(world::record_server(1));
@@ -46,19 +50,19 @@ fn formed() -> World {
     world
 }
 
-fn cluster(world: &World) -> &Cluster {
+pub(crate) fn cluster(world: &World) -> &Cluster {
     &world.state.clusters[&ClusterId::from("c1")]
 }
 
-fn kept(world: &World) -> Vec<u64> {
+pub(crate) fn kept(world: &World) -> Vec<u64> {
     cluster(world).snapshots.kept.iter().map(|snapshot| snapshot.number).collect()
 }
 
-fn is_due_after(world: &World, minutes: u64) -> bool {
+pub(crate) fn is_due_after(world: &World, minutes: u64) -> bool {
     world.state.is_snapshot_due(cluster(world), world.now_ms + minutes * 60_000)
 }
 
-fn take(world: &mut World, number: u64, ceiling_bytes: u64) {
+pub(crate) fn take(world: &mut World, number: u64, ceiling_bytes: u64) {
     world.done(begin(number));
     world.done(record(number, ceiling_bytes));
 }
@@ -132,6 +136,36 @@ fn newest_replicated_etcd_snapshot_is_kept_when_snapshots_are_deleted_to_free_sp
     take(&mut world, 7, 400);
     assert_eq!(kept(&world), [4, 5, 6, 7]);
     assert_eq!(world.state.secrets().filter(|(name, _)| name.to_string().contains("snapshot")).count(), 4);
+}
+
+pub(crate) fn pin(number: u64) -> PinSnapshot {
+    PinSnapshot { cluster: "c1".into(), number, pinned: true, ceiling_bytes: 1_000_000 }
+}
+
+#[test]
+fn pinned_snapshot_outlasts_both_retention_and_the_size_limit_until_it_is_unpinned() {
+    let mut world = formed();
+    take(&mut world, 1, 400);
+    world.done(pin(1));
+    world.now_ms += 90 * DAY_MS;
+    (2..=9).for_each(|number| take(&mut world, number, 400));
+    assert_eq!(kept(&world), [1, 7, 8, 9]);
+    world.done(PinSnapshot { pinned: false, ..pin(1) });
+    take(&mut world, 10, 400);
+    assert_eq!(kept(&world), [7, 8, 9, 10]);
+}
+
+#[test]
+fn pins_are_limited_in_number_and_size() {
+    let mut world = formed();
+    (1..=6).for_each(|number| take(&mut world, number, 1_000_000));
+    assert!(matches!(world.apply(pin(7)), Err(Refusal::NotFound { .. })));
+    (1..=4).for_each(|number| world.done(pin(number)));
+    let refusal = world.apply(PinSnapshot { ceiling_bytes: 1_999, ..pin(5) }).unwrap_err();
+    assert!(refusal.to_string().contains("500 bytes, and may have 499"), "{refusal}");
+    world.done(pin(5));
+    world.done(pin(5));
+    assert!(world.apply(pin(6)).unwrap_err().to_string().contains("has 5 pinned snapshots"));
 }
 
 fn salvage(world: &mut World, number: u64, revision: u64) {

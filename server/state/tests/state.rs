@@ -16,6 +16,7 @@ mod drift_correction;
 mod duplicate_hardware;
 mod enrolment;
 mod etcd;
+mod etcd_data;
 mod etcd_restore;
 mod golden;
 mod hardware;

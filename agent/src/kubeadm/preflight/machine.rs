@@ -63,6 +63,16 @@ pub(super) struct Checks<'a> {
     findings: Vec<Finding>,
 }
 
+/// Returns the sandbox image that the container runtime is configured with, or else a `pause` image
+/// that it has. Returns `None` if there is neither.
+pub(super) async fn sandbox_image(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Option<String> {
+    let settings = Checks { host, requirements, report, findings: Vec::new() }.runtime_settings();
+    if let Some(image) = super::system::sandbox_image(&settings) {
+        return Some(image.to_owned());
+    }
+    host.images(&report.cri_socket).await.ok()?.into_iter().filter(|image| image.contains("/pause:")).max()
+}
+
 pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
     let mut checks = Checks { host, requirements, report, findings: Vec::new() };
     checks.ports();

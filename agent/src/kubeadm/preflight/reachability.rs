@@ -160,8 +160,7 @@ impl Checks<'_> {
         let has_mirrors = settings.contains("registry.mirrors.")
             || self.with_drop_ins("/etc/containers/registries.conf").contains("location");
         let is_direct = !has_mirrors && self.proxy_of(&self.runtime()).is_none();
-        let named =
-            ["sandbox_image", "sandbox", "pause_image"].iter().find_map(|key| super::system::value_of(&settings, key));
+        let named = super::system::sandbox_image(&settings);
         let sandbox = named.map_or_else(|| format!("{DEFAULT_REGISTRY}/pause"), str::to_owned);
         let of_cluster = format!(
             "{}/kube-proxy:{}",

@@ -24,6 +24,11 @@ pub(super) fn value_of<'a>(settings: &'a str, key: &str) -> Option<&'a str> {
     value.split_whitespace().next().map(|value| value.trim_matches(['"', '\''])).filter(|value| !value.is_empty())
 }
 
+/// Returns the sandbox image that the container runtime's `settings` name, if any.
+pub(super) fn sandbox_image(settings: &str) -> Option<&str> {
+    ["sandbox_image", "sandbox", "pause_image"].iter().find_map(|key| value_of(settings, key))
+}
+
 impl Checks<'_> {
     pub(super) fn system(&mut self) {
         self.kernel();

@@ -185,10 +185,11 @@ impl Upgrade<'_> {
         Ok(())
     }
 
-    /// Waits until the kubelet is running and its Node reports the target version.
+    /// Waits until the kubelet is running, its Node reports the target version, and it passes the probe gate.
     async fn await_start(&self) -> Result<(), JobResult> {
         self.await_process().await?;
-        self.await_node(false, READY_TIMEOUT).await.map(drop)
+        self.await_node(false, READY_TIMEOUT).await?;
+        Box::pin(self.await_new_pod()).await
     }
 
     /// Returns how many times systemd has restarted the kubelet after a crash, or `None` if systemd
@@ -212,7 +213,10 @@ impl Upgrade<'_> {
 
     /// Awaits the future `wait`, but fails as soon as the kubelet is crash-looping. The error
     /// message includes log excerpts.
-    async fn watch_kubelet(&self, wait: impl Future<Output = Result<(), JobResult>>) -> Result<(), JobResult> {
+    pub(super) async fn watch_kubelet(
+        &self,
+        wait: impl Future<Output = Result<(), JobResult>>,
+    ) -> Result<(), JobResult> {
         let outcome = tokio::select! {
             outcome = Box::pin(wait) => Some(outcome),
             () = Box::pin(self.await_crash_loop()) => None,

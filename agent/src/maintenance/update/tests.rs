@@ -5,6 +5,7 @@ mod configuration_changes;
 mod downloads;
 mod kubeconfigs;
 mod node_software;
+mod probe;
 mod repairs;
 mod rollbacks;
 mod scripted;

@@ -353,7 +353,11 @@ impl Upgrade<'_> {
         proof: RollbackProof,
     ) -> Result<(), JobResult> {
         self.phase("wait");
-        match self.await_scope(transaction.scope, restarted).await {
+        let mut outcome = self.await_scope(transaction.scope, restarted).await;
+        if outcome.is_ok() && self.target.probe {
+            outcome = Box::pin(self.watch_kubelet(self.await_new_pod())).await;
+        }
+        match outcome {
             Ok(()) => self.commit(),
             Err(failure) => Err(Box::pin(self.fail(transaction, proof, failure)).await),
         }

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::{label_selector::LabelSelector, seconds::Seconds};
 use crate::{check::Faults, is_default, names::check_label};
@@ -9,6 +10,11 @@ use crate::{check::Faults, is_default, names::check_label};
 /// The maximum number of Pod selectors in a pool's health gate. Each selector costs one API request
 /// every time the gate is checked.
 const SELECTORS_MAX: usize = 16;
+
+/// The namespace of probe Pods, which test whether a node can start a new Pod.
+pub const PROBE_NAMESPACE: &str = "kube-system";
+/// The label of probe Pods. Its value distinguishes the probes of one node.
+pub const PROBE_LABEL: &str = "muster/probe";
 
 /// A pool's additional health checks, which must pass after a node's maintenance before the next
 /// node starts.
@@ -21,6 +27,9 @@ pub struct HealthGate {
     /// The Pods that must be Ready, on whichever Node they run.
     #[serde(skip_serializing_if = "is_default")]
     pub pods: Vec<PodSelector>,
+    /// Whether the pool's first updated node must start a new Pod. The default is true.
+    #[serde(skip_serializing_if = "is_default")]
+    pub probe: Option<bool>,
 }
 
 impl HealthGate {
@@ -42,6 +51,36 @@ pub struct PodSelector {
     pub namespace: String,
     /// The selector of the Pods' labels.
     pub selector: LabelSelector,
+}
+
+/// The progress of a probe Pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProbeStatus {
+    /// The Pod's container runs.
+    Running,
+    /// The Pod may still start. Contains a description of its state.
+    Pending(String),
+    /// The kubelet has rejected the Pod, or its container has ended. Contains the reason.
+    Failed(String),
+}
+
+impl ProbeStatus {
+    /// Reads the status of `pod`, a `Pod` object of the Kubernetes API.
+    #[must_use]
+    pub fn of(pod: &Value) -> Self {
+        let status = &pod["status"];
+        let state = &status["containerStatuses"][0]["state"];
+        let details = [status, &state["terminated"], &state["waiting"]].into_iter();
+        let details: Vec<&str> =
+            details.flat_map(|it| [&it["reason"], &it["message"]]).filter_map(Value::as_str).collect();
+        let why = if details.is_empty() { "the kubelet reports no reason".to_owned() } else { details.join(": ") };
+        let why = crate::claim::clip_to(&why, crate::claim::TEXT_MAX);
+        match status["phase"].as_str() {
+            Some("Failed" | "Succeeded") => Self::Failed(why),
+            _ if state["running"].is_object() => Self::Running,
+            _ => Self::Pending(why),
+        }
+    }
 }
 
 /// The Pod of one DaemonSet on a Node.

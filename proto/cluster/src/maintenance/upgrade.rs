@@ -57,6 +57,9 @@ pub struct Target {
     /// Whether `repair-control-plane` may restart a running etcd member without which etcd has no
     /// quorum.
     pub force: bool,
+    /// Whether `update-kubelet` must roll back unless the updated node starts a new probe Pod.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub probe: bool,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not

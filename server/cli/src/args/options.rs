@@ -204,7 +204,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Credentials(args) => named(&args.name, NAMED),
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
         ClusterCommand::List => accepts(CLIENT, TABLE),
-        ClusterCommand::Describe { name } => named(name, NAMED),
+        ClusterCommand::Describe { name } | ClusterCommand::AcceptData { name, .. } => named(name, NAMED),
         ClusterCommand::Renew { name, .. }
         | ClusterCommand::Cancel { name, .. }
         | ClusterCommand::Pause { name }
@@ -212,9 +212,12 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Upgrade(args) => optional(&args.name),
         ClusterCommand::Restore(args) => named(&args.name, NAMED),
         ClusterCommand::Delete(args) => named(&args.name, NAMED),
-        ClusterCommand::Snapshot(SnapshotCommand::Take { name, .. } | SnapshotCommand::List { name }) => {
-            named(name, TABLE)
-        }
+        ClusterCommand::Snapshot(
+            SnapshotCommand::Take { name, .. }
+            | SnapshotCommand::List { name }
+            | SnapshotCommand::Pin { name, .. }
+            | SnapshotCommand::Unpin { name, .. },
+        ) => named(name, TABLE),
         ClusterCommand::Snapshot(SnapshotCommand::Export { name, .. }) => named(name, NAMED),
     }
 }

@@ -145,6 +145,14 @@ impl ClusterService for Fake {
         self.begin_call().map(|_| Response::new(ClusterCertificate::default()))
     }
 
+    async fn accept_etcd_data(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
+    async fn pin_etcd_snapshot(&self, _: Request<PinEtcdSnapshotRequest>) -> RpcResult<EtcdSnapshot> {
+        Err(Refusal::unimplemented("tested against a real server"))
+    }
+
     async fn take_etcd_snapshot(&self, _: Request<TakeEtcdSnapshotRequest>) -> RpcResult<Items<EtcdSnapshot>> {
         Err(Refusal::unimplemented("covered by scenario tests"))
     }

@@ -101,9 +101,9 @@ pub enum ClusterCommand {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
     },
-    /// Delete a cluster's node records, tokens and CA keys; its machines are unchanged
+    /// Delete a cluster's node records, tokens, CA keys and etcd snapshots; its machines are unchanged
     Delete(DeleteClusterArgs),
-    /// Take, list and export etcd snapshots; Muster takes one every hour
+    /// Take, list, pin and export etcd snapshots; Muster takes one every hour
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
     /// Restore a cluster that has lost etcd quorum, or return it to an earlier snapshot
@@ -113,6 +113,17 @@ pub enum ClusterCommand {
     /// restored data, and joins the others to it. Workers and their Pods keep running. Repeat the
     /// command to follow a restore that is already running.
     Restore(super::restore::RestoreClusterArgs),
+    /// Accept the data that a cluster's etcd holds now, as after a manual restore
+    ///
+    /// Muster pauses a cluster whose etcd holds other or older data than before. This command ends
+    /// that pause, and makes the next snapshot the default for restores and backups.
+    AcceptData {
+        /// Cluster name or ID
+        name: String,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
 }
 
 /// Subcommands of `muster cluster snapshot`.
@@ -134,6 +145,20 @@ pub enum SnapshotCommand {
         /// Cluster name or ID
         name: String,
     },
+    /// Keep a snapshot until it is unpinned
+    Pin {
+        /// Cluster name or ID
+        name: String,
+        /// Snapshot number
+        number: u64,
+    },
+    /// Let a pinned snapshot expire, even the one from before the last upgrade
+    Unpin {
+        /// Cluster name or ID
+        name: String,
+        /// Snapshot number
+        number: u64,
+    },
     /// Export a snapshot, with its keys and configuration, for a manual restore
     ///
     /// The archive is unencrypted, unless --key-file or --passphrase-file encrypts it with age.
@@ -142,7 +167,7 @@ pub enum SnapshotCommand {
         name: String,
         /// Tar archive to create (mode 0600); an existing file is never overwritten
         file: PathBuf,
-        /// Snapshot number [default: the latest]
+        /// Snapshot number [default: the newest that is not suspect]
         #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
         number: Option<u64>,
         /// The key file or passphrase that encrypts the archive.

@@ -63,6 +63,13 @@ fn deletion_summary(cluster: &Cluster, nodes: &[Node], tokens: &[Token]) -> Stri
          not changed.",
         nodes.len(),
     );
+    if let Some(snapshots) = cluster.snapshots.as_ref().map(|all| &all.items).filter(|all| !all.is_empty()) {
+        let (all, pinned) = (snapshots.len(), snapshots.iter().filter(|it| !it.pins.is_empty()).count());
+        text = format!(
+            "All {all} etcd snapshots of cluster {name} ({pinned} of them pinned) will be deleted. To keep one, first \
+             run `muster cluster snapshot export`.\n{text}"
+        );
+    }
     if cluster.initialised {
         text += " Objects that Muster installed through the cluster's API also remain.";
     }

@@ -6,10 +6,10 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use clap::Args;
-use muster_cluster::Role;
+use muster_cluster::{Role, condition::ClusterCondition};
 use muster_proto::admin::v1::{
-    Cluster, ClusterRestore, EtcdSnapshot, Kind, ListNodesRequest, Node, RestoreClusterRequest, RestorePlan,
-    WatchRequest, cluster_restore::Stage, put::Item, restore_cluster_request::Machine,
+    Cluster, ClusterRestore, EtcdSnapshot, Kind, ListNodesRequest, MaintenanceRequest, Node, RestoreClusterRequest,
+    RestorePlan, WatchRequest, cluster_restore::Stage, put::Item, restore_cluster_request::Machine,
 };
 use muster_proto::enrolment::v1::Phase;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -30,7 +30,7 @@ const PLAN_INTERVAL: Duration = Duration::from_secs(2);
 pub struct RestoreClusterArgs {
     /// Cluster name or ID
     pub name: String,
-    /// Restore this snapshot instead of the newest data; required while etcd has quorum
+    /// Restore this snapshot instead of the newest good data; required while etcd is healthy
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     pub snapshot: Option<u64>,
     /// Restore on the first of these machines, and join the others to it
@@ -91,6 +91,32 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     request.powered_off.extend(plan.unreachable);
     let started = call(&RestoreClusterRequest { dry_run: false, ..request }, session).await?;
     Box::pin(follow(&cluster.id, started.id, session, console)).await
+}
+
+/// Runs `muster cluster accept-data`.
+pub(super) async fn accept_data(
+    name: &str,
+    yes: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let cluster = session.cluster(name).await?;
+    let name = plain(&show::cluster_name(&cluster));
+    let condition = show::find_condition(&cluster.conditions, ClusterCondition::EtcdDataIntact);
+    condition.filter(|it| !show::is_healthy(it)).into_iter().for_each(|it| console.info(&plain(&it.message)));
+    let question =
+        format!("Accept the data that the etcd of {name} holds now? Its snapshots will replace the earlier ones.");
+    console.confirm(&question, yes)?;
+    let request = MaintenanceRequest { request_id: request_id(), cluster: cluster.id };
+    let cluster = session.call(async |client| client.clusters().accept_etcd_data(request.clone()).await).await?;
+    console.print_result(
+        "Cluster",
+        &cluster,
+        &format!("cluster/{name}"),
+        &format!("cluster/{name}: its data is accepted"),
+    )?;
+    console.next(&format!("to keep an earlier snapshot: muster cluster snapshot pin {name} NUMBER"));
+    Ok(())
 }
 
 /// Resolves `--on`, and has the user verify the key of each machine that awaits approval.
@@ -193,7 +219,7 @@ fn summary(cluster: &str, plan: &RestorePlan, saved: &[EtcdSnapshot]) -> String 
     };
     let lost = match saved
         .iter()
-        .filter(|it| it.number != 0 && it.revision > revision)
+        .filter(|it| it.number != 0 && !it.suspect && it.revision > revision)
         .max_by_key(|it| (it.revision, it.number))
     {
         Some(newer) => format!(

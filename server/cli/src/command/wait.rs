@@ -264,8 +264,10 @@ impl ClusterGoal {
             kind.affects_control_plane() || matches!(kind, ClusterCondition::ApiAccess | ClusterCondition::DnsReady)
         });
         needed.try_for_each(|kind| healthy(kind).map(drop))?;
-        if show::find_condition(&cluster.conditions, ClusterCondition::VirtualIpReady).is_some() {
-            healthy(ClusterCondition::VirtualIpReady)?;
+        for kind in [ClusterCondition::EtcdDataIntact, ClusterCondition::VirtualIpReady] {
+            if show::find_condition(&cluster.conditions, kind).is_some() {
+                healthy(kind)?;
+            }
         }
         if self.includes_configuration() {
             for kind in [ClusterCondition::ConfigurationApplied, ClusterCondition::Drifted] {

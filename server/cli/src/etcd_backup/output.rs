@@ -9,7 +9,7 @@ use crate::console::{Table, age, format_timestamp};
 /// Builds the table for `cluster snapshot list`.
 pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Table {
     let mut table =
-        Table::new(["NUMBER", "TAKEN", "AGE", "NODE", "VERSION", "GENERATION", "REVISION", "SIZE", "SERVERS"]);
+        Table::new(["NUMBER", "TAKEN", "AGE", "NODE", "VERSION", "GENERATION", "REVISION", "SIZE", "SERVERS", "NOTES"]);
     for snapshot in snapshots {
         table.row([
             snapshot.number.to_string(),
@@ -21,6 +21,7 @@ pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Tabl
             snapshot.revision.to_string(),
             HumanBytes(snapshot.bytes).to_string(),
             servers(snapshot),
+            notes(snapshot),
         ]);
     }
     table
@@ -29,6 +30,11 @@ pub(crate) fn snapshot_table(snapshots: &[EtcdSnapshot], now: Timestamp) -> Tabl
 fn node(snapshot: &EtcdSnapshot) -> String {
     let simulated = if snapshot.simulated { " (simulated)" } else { "" };
     format!("{}{simulated}{}", snapshot.node_name, if snapshot.without_quorum { " (without quorum)" } else { "" })
+}
+
+fn notes(snapshot: &EtcdSnapshot) -> String {
+    let pinned = (!snapshot.pins.is_empty()).then(|| format!("pinned ({})", snapshot.pins.join(", ")));
+    snapshot.suspect.then(|| "suspect".to_owned()).into_iter().chain(pinned).collect::<Vec<_>>().join(", ")
 }
 
 fn servers(snapshot: &EtcdSnapshot) -> String {
@@ -40,7 +46,7 @@ fn servers(snapshot: &EtcdSnapshot) -> String {
 /// reports any problem that prevents new snapshots.
 pub(crate) fn snapshot_summary(cluster: &Cluster, now: Timestamp) -> String {
     let Some(all) = &cluster.snapshots else { return String::new() };
-    let newest = match all.items.iter().rfind(|snapshot| !snapshot.servers.is_empty()) {
+    let newest = match all.items.iter().rfind(|snapshot| !snapshot.servers.is_empty() && !snapshot.suspect) {
         Some(it) => {
             let age = age(it.taken.as_ref(), now);
             format!("{age} ago by {}, on servers {}; {} kept", node(it), servers(it), all.items.len())

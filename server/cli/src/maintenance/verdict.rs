@@ -2,7 +2,7 @@
 //! that is normal while they run.
 
 use muster_cluster::release::VersionNumbers;
-use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
+use muster_proto::admin::v1::{Cluster, Node, SafetyPause, node_maintenance::Step};
 
 use crate::show::{self, cluster_name};
 use crate::verdict::{FleetView, Kind, Problem, Severity, duration_suffix};
@@ -10,11 +10,18 @@ use crate::verdict::{FleetView, Kind, Problem, Severity, duration_suffix};
 /// Seconds without progress after which maintenance needs attention.
 const STALL_THRESHOLD_S: i64 = 30 * 60;
 
+/// Returns the pause of a cluster whose etcd holds other or older data than before.
+pub(crate) fn data_pause(cluster: &Cluster) -> Option<&SafetyPause> {
+    cluster.maintenance.as_ref()?.safety_pauses.iter().find(|pause| pause.reason == "DataChanged")
+}
+
 /// Returns a problem for each reason that Muster has automatically paused its work on `cluster`.
 /// Muster does so when its own data or clock may be wrong.
 pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> {
     let name = cluster_name(cluster);
-    cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses).map(move |pause| {
+    let pauses = cluster.maintenance.iter().flat_map(|maintenance| &maintenance.safety_pauses);
+    // The condition `EtcdDataIntact` reports that pause.
+    pauses.filter(|pause| Some(*pause) != data_pause(cluster)).map(move |pause| {
         let what = format!("Muster has paused {name} ({})", pause.reason);
         Problem::new(Kind::SafetyPause, &name, &what, &pause.message, &pause.next)
     })

@@ -6,6 +6,7 @@ use muster_cluster::condition::ClusterCondition as Type;
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 
 use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_list};
+use crate::maintenance::verdict::data_pause;
 use crate::show::{self, cluster_name};
 
 /// The hint for diagnosing a failing static Pod.
@@ -25,6 +26,7 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
         message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
     let problem_kind = match kind {
         Type::SnapshotRecent => Kind::SnapshotOld,
+        Type::EtcdDataIntact => Kind::SafetyPause,
         _ if configuration::covers(kind) => Kind::ConfigurationMismatch,
         _ => Kind::ClusterUnhealthy,
     };
@@ -49,6 +51,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
             format!("certificates of {nodes} in {name} must be renewed by hand")
         }
         (Type::CertificatesValid, _) => format!("certificates of {nodes} in {name} are not renewed"),
+        (Type::EtcdDataIntact, _) => format!("the etcd of {name} holds other or older data, so Muster has paused it"),
         (Type::EtcdQuorum, _) => format!("the etcd of {name} has lost its quorum"),
         (Type::EtcdWritable, "NoSpace") => format!("the etcd of {name} is out of space (NOSPACE) and refuses writes"),
         (Type::EtcdWritable, "Corrupt") => format!("the etcd of {name} reports corrupt data{on}"),
@@ -56,6 +59,9 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!("{member} of the etcd of {name} has no Node"),
         (Type::EtcdMembersReady, "LearnerNotPromoted") => format!("{member} of the etcd of {name} is still a learner"),
         (Type::EtcdMembersReady, _) => format!("{member} of the etcd of {name} does not answer"),
+        (Type::EtcdSpaceAvailable, "JoinQuotaTooSmall") => {
+            format!("no control plane can join {name}: its etcd quota would be too small")
+        }
         (Type::EtcdSpaceAvailable, _) => format!("the etcd of {name} is close to its quota{on}"),
         (Type::ApiServersReady, "CrashLoop") => format!("the API server of {name} is in a crash loop{on}"),
         (Type::ApiServersReady, "NotRunning") => format!("the API server of {name} is not running{on}"),
@@ -96,6 +102,7 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
                 .to_owned()
         }
         _ if condition.status() == Status::Unknown => format!("muster cluster describe {name} shows what is unknown"),
+        (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.next.clone()).unwrap_or_default(),
         (Type::EtcdQuorum, _) => {
             "start the control planes that are down, and do not reset any of them. Where one runs: \
                                   crictl ps -a --name etcd, then crictl logs ID"
@@ -115,10 +122,7 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}",
             control_planes::removal(known, cluster, node)
         ),
-        (Type::EtcdSpaceAvailable, _) => "on a control plane: etcdctl defrag --cluster; if that frees too little, \
-                                          delete objects or raise quota-backend-bytes \
-                                          (docs/troubleshooting/etcd-space.md)"
-            .to_owned(),
+        (Type::EtcdSpaceAvailable, reason) => fix_space(reason).to_owned(),
         (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
             "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, muster events shows why".to_owned()
         }
@@ -146,6 +150,16 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         (Type::DnsReady, _) => "kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns".to_owned(),
         (Type::SnapshotRecent, _) => format!("fix the cause, then: muster cluster snapshot take {name}"),
         (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
+    }
+}
+
+fn fix_space(reason: &str) -> &'static str {
+    match reason {
+        "JoinQuotaTooSmall" => "raise quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)",
+        _ => {
+            "on a control plane: etcdctl defrag --cluster; if that frees too little, delete objects or raise \
+              quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)"
+        }
     }
 }
 

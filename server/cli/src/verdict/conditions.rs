@@ -100,8 +100,12 @@ impl Subject<'_> {
     /// Returns whether the unhealthy condition `cause` accounts for the condition `effect` being
     /// unhealthy too.
     fn explains(&self, (cause, of_cause): Unhealthy<'_>, (effect, of_effect): Unhealthy<'_>) -> bool {
-        if matches!(effect, Type::CertificatesValid | Type::SnapshotRecent) || cause == Type::CertificatesValid {
+        if matches!(effect, Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent)
+            || cause == Type::CertificatesValid
+        {
             return false;
+        } else if cause == Type::EtcdDataIntact {
+            return true;
         }
         let is_api_down = || {
             let answering = self.cluster.api_server_versions.iter().filter(|(_, version)| !version.is_empty());
@@ -148,7 +152,7 @@ impl Subject<'_> {
         let named = |name: &String| self.planes.iter().copied().find(|node| node.name == *name);
         let causes: Vec<&Node> = match kind {
             // These are more severe than the loss of a machine, or persist after it returns.
-            Type::CertificatesValid | Type::SnapshotRecent => return None,
+            Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent => return None,
             _ if matches!(condition.reason.as_str(), "QuorumLost" | "MemberWithoutNode") => return None,
             Type::EtcdWritable | Type::EtcdSpaceAvailable | Type::NodesReady if !is_unreachable => return None,
             Type::DnsReady if !is_unreachable => {

@@ -114,7 +114,11 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
             is_down.then_some(Kind::KubeletDown)
         }
         (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.rejoins_automatically => {
-            Some(Kind::NodeMissing)
+            // The restore brings the Node back, so the user must not remove the machine.
+            let is_own = |cluster| show::cluster_name(cluster) == node.cluster;
+            let has_changed_data =
+                known.clusters.iter().any(|it| is_own(it) && maintenance::verdict::data_pause(it).is_some());
+            (!has_changed_data).then_some(Kind::NodeMissing)
         }
         (Phase::Preflight, _) if crate::node::is_adoptable(node) => Some(Kind::Adoption),
         (_, HealthProblem::InstallFailing) => Some(Kind::InstallFailing),

@@ -33,7 +33,10 @@ pub(crate) fn mk_condition(kind: &str, status: ConditionStatus, reason: &str, no
 pub(crate) fn mk_conditions(given: &[Condition]) -> Vec<Condition> {
     let one = |kind: &ClusterCondition| {
         let healthy = mk_condition(kind.into(), ConditionStatus::True, "Ready", &[]);
-        let is_optional = matches!(kind, ClusterCondition::Drifted | ClusterCondition::VirtualIpReady);
+        let is_optional = matches!(
+            kind,
+            ClusterCondition::Drifted | ClusterCondition::VirtualIpReady | ClusterCondition::EtcdDataIntact
+        );
         crate::show::find_condition(given, kind).cloned().or((!is_optional).then_some(healthy))
     };
     ClusterCondition::VARIANTS.iter().filter_map(one).collect()

@@ -52,6 +52,7 @@ impl_mutating_request!(
     UpgradeClusterRequest,
     RestoreClusterRequest,
     MaintenanceRequest,
+    PinEtcdSnapshotRequest,
     MaintainNodesRequest,
     ApproveNodeRequest,
     NodeRequest,

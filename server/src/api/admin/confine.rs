@@ -144,6 +144,7 @@ names! {
     IssueClusterCertificateRequest { cluster: cluster }
     TakeEtcdSnapshotRequest { cluster: cluster, node: node_filter }
     ExportEtcdSnapshotRequest { cluster: cluster }
+    PinEtcdSnapshotRequest { cluster: cluster }
     RenewCertificatesRequest { cluster: cluster }
     UpgradeClusterRequest { cluster: cluster }
     MaintenanceRequest { cluster: cluster }

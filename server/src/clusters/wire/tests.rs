@@ -69,7 +69,19 @@ fn desired_node_count_includes_every_node_that_the_spec_lists_by_name() {
     let mut spec = mk_spec();
     let named = |n: u32| NamedNode::new(muster_state::NodeName::parse(&format!("w{n}")).unwrap());
     spec.pools[1].nodes = (0..5).map(named).collect();
-    assert_eq!((desired_count(&spec, Role::ControlPlane), desired_count(&spec, Role::Worker)), (3, 5));
+    let state = mk_state();
+    let cluster = Cluster { spec, ..state.clusters[&CLUSTER.into()].clone() };
+    assert_eq!([Role::ControlPlane, Role::Worker].map(|role| desired_count(&state, &cluster, role)), [3, 5]);
+}
+
+#[test]
+fn joined_node_of_a_pool_without_a_count_is_desired_even_if_it_is_not_ready() {
+    let mut state = mk_state();
+    let id = worker(&mut state, "6e0f3a51-0000-4000-8000-000000000002");
+    state.nodes.get_mut(&id).unwrap().steps = vec![done(muster_state::record::JobKind::JoinWorker)];
+    state.clusters.get_mut(&CLUSTER.into()).unwrap().spec.pools[1].count = 0;
+    let view = render(&state, &state.clusters[&CLUSTER.into()], NOW_MS);
+    assert_eq!((view.workers_ready, view.workers_desired), (0, 1));
 }
 
 #[test]

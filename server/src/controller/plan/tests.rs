@@ -16,6 +16,7 @@ use muster_state::{
 
 use super::{PlanInput, PlannedAction, plan};
 
+mod data_model;
 mod etcd;
 mod imported;
 mod join_model;

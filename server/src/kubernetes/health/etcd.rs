@@ -8,11 +8,12 @@ use muster_cluster::{
         ClusterCondition::{ApiServersReady, EtcdMembersReady, EtcdQuorum, EtcdSpaceAvailable, EtcdWritable},
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
+    configuration::config_map::flags,
     etcd::{EtcdReport, MemberReport},
 };
 use muster_state::{
     State,
-    etcd::quorum,
+    etcd::{JOIN_QUOTA_TOO_SMALL, quorum},
     record::{Cluster, Condition},
 };
 
@@ -23,6 +24,8 @@ use crate::kubernetes::{etcd::Observed, nodes::Nodes, route::Evidence};
 const DEFAULT_QUOTA_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 /// The percentage of the quota at which a database is reported as nearly full.
 const NEAR_QUOTA_PERCENT: u64 = 80;
+/// The flag that sets etcd's quota.
+const QUOTA_FLAG: &str = "quota-backend-bytes";
 
 /// Returns the `EtcdQuorum`, `EtcdWritable`, `EtcdMembersReady` and `EtcdSpaceAvailable`
 /// conditions. `quotas` contains each member's `--quota-backend-bytes` by node name, and `nodes`
@@ -41,7 +44,11 @@ pub(super) fn conditions(
                 (EtcdQuorum, quorum_condition(report)),
                 (EtcdWritable, alarms_condition(report)),
                 (EtcdMembersReady, members_condition(report, has_node)),
-                (EtcdSpaceAvailable, space_condition(report, quotas)),
+                (
+                    EtcdSpaceAvailable,
+                    join_quota_condition(state, cluster, report, quotas)
+                        .unwrap_or_else(|| space_condition(report, quotas)),
+                ),
             ];
             return all.into();
         }
@@ -161,11 +168,48 @@ fn members_condition(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bo
         .unwrap_or_else(|| Condition::new(True, "Ready", "all members are responding"))
 }
 
+/// Returns a member's quota in bytes, if the member reports it or its Pod has the flag.
+fn quota_of(member: &MemberReport, quotas: &BTreeMap<String, u64>) -> Option<u64> {
+    member
+        .status
+        .iter()
+        .map(|status| status.quota_bytes)
+        .chain(quotas.get(&member.name).copied())
+        .find(|bytes| *bytes > 0)
+}
+
+/// Returns a False condition if a joining control plane would get a smaller quota than a member has,
+/// and that member's database would nearly fill it.
+fn join_quota_condition(
+    state: &State,
+    cluster: &Cluster,
+    report: &EtcdReport,
+    quotas: &BTreeMap<String, u64>,
+) -> Option<Condition> {
+    let settings = &cluster.configuration.published.settings;
+    // Only agents evaluate kubeadm patches. A quota that they do not report as drift comes from one.
+    let is_local =
+        state.control_planes(&cluster.id).flat_map(|node| node.local_changes()).any(|it| it.name == QUOTA_FLAG);
+    if !settings.control_plane.patches.is_empty() && !is_local {
+        return None;
+    }
+    let flag = flags(&settings.cluster["etcd"]["local"]["extraArgs"]).into_iter().rfind(|flag| flag.name == QUOTA_FLAG);
+    let join_quota =
+        flag.and_then(|flag| flag.value.parse().ok()).filter(|bytes| *bytes > 0).unwrap_or(DEFAULT_QUOTA_BYTES);
+    let sizes = report.members.iter().filter_map(|member| {
+        let bytes = member.status.as_ref()?.db_bytes;
+        (quota_of(member, quotas).unwrap_or(bytes) > join_quota).then_some(bytes)
+    });
+    let bytes = sizes.max().filter(|bytes| *bytes >= join_quota / 100 * NEAR_QUOTA_PERCENT)?;
+    let (used, quota) = (bytes >> 20, join_quota >> 20);
+    let message = format!("etcd's database has {used} MiB, but a new control plane would get a quota of {quota} MiB");
+    Some(Condition::new(False, JOIN_QUOTA_TOO_SMALL, message))
+}
+
 fn space_condition(report: &EtcdReport, quotas: &BTreeMap<String, u64>) -> Condition {
     let near_quota = |member: &MemberReport| {
         let status = member.status.as_ref()?;
-        let known = [status.quota_bytes].into_iter().chain(quotas.get(&member.name).copied());
-        let quota = known.into_iter().find(|bytes| *bytes > 0).unwrap_or(DEFAULT_QUOTA_BYTES);
+        let quota = quota_of(member, quotas).unwrap_or(DEFAULT_QUOTA_BYTES);
         let text = format!("the database of {} uses {} of {} MiB", label(member), status.db_bytes >> 20, quota >> 20);
         (status.db_bytes >= quota / 100 * NEAR_QUOTA_PERCENT).then(|| (label(member), text))
     };

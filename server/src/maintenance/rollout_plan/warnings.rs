@@ -144,7 +144,12 @@ fn of_endpoint(inputs: &Inputs<'_>) -> Vec<String> {
              still use it lose the API"
         )
     });
-    [order].into_iter().chain(others).chain(removed).collect()
+    let snapshots = (!inputs.cluster.snapshots.kept.is_empty()).then(|| {
+        "etcd snapshots from before this change, even pinned ones, cannot be restored with `muster cluster restore` \
+         afterwards"
+            .to_owned()
+    });
+    [order].into_iter().chain(others).chain(removed).chain(snapshots).collect()
 }
 
 /// Returns a warning that names the machines with containerd 1.x, if the upgrade reaches the last

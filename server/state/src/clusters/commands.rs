@@ -226,7 +226,7 @@ impl RecordHealth {
         let has_new_versions = cluster.health.api_server_versions != health.api_server_versions;
         cluster.health.api_server_versions = health.api_server_versions;
         cluster.health.outdated_unmanaged_node = health.outdated_unmanaged_node;
-        let mut events = Vec::new();
+        let (mut events, lacked_space) = (Vec::new(), cluster.why_learner_lacks_space());
         for (kind, mut new) in health.conditions {
             let old = cluster.health.conditions.get(&kind);
             if old.is_some_and(|old| old.is_equivalent(&new)) {
@@ -240,6 +240,9 @@ impl RecordHealth {
                 events.push((is_false, msg::condition_changed(&kind, &new.status, &new.message)));
             }
             cluster.health.conditions.insert(kind, new);
+        }
+        if cluster.why_learner_lacks_space() != lacked_space {
+            state.refresh_cluster(&id);
         }
         for (is_warning, text) in events {
             state.event(is_warning, Reason::ConditionChanged, text, Some(id.clone()), None);

@@ -18,7 +18,7 @@ use crate::{
 pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
 
 /// The reason why Muster has paused a cluster automatically. `muster cluster resume` ends any such
-/// pause, except [`Self::Restoring`].
+/// pause, except [`Self::Restoring`] and [`Self::DataChanged`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display)]
 pub enum PauseReason {
     /// The cluster is being restored from an etcd snapshot. Only the restore ends this pause.
@@ -38,6 +38,9 @@ pub enum PauseReason {
     /// The servers' clock is behind the latest timestamp in the replicated state. The pause ends
     /// when the clock has caught up.
     ClockMovedBackwards,
+    /// The cluster's etcd holds other or older data than before. This pause also blocks joins and
+    /// urgent requests. It ends with a restore, or when a user accepts the data.
+    DataChanged,
 }
 
 impl PauseReason {
@@ -50,6 +53,7 @@ impl PauseReason {
             Self::Restored => msg::pause_restored(),
             Self::ClockMismatch => msg::pause_clock_mismatch(),
             Self::ClockMovedBackwards => msg::pause_clock_moved_backwards(),
+            Self::DataChanged => msg::pause_data_changed(),
         }
     }
 
@@ -57,6 +61,7 @@ impl PauseReason {
     pub fn effect(self) -> Message {
         match self {
             Self::MayExist => msg::init_paused(),
+            Self::DataChanged => msg::only_restore_runs(),
             Self::Restoring | Self::RolledBack | Self::Restored | Self::ClockMismatch | Self::ClockMovedBackwards => {
                 msg::disruptions_paused()
             }
@@ -122,6 +127,7 @@ impl State {
             for renewal in self.clusters.get_mut(&id).into_iter().flat_map(|cluster| cluster.renewals.values_mut()) {
                 (renewal.requested, renewal.forced_until_ms) = (false, 0);
             }
+            self.clusters.get_mut(&id).into_iter().for_each(|cluster| cluster.etcd_data.forget_cluster_id());
             // The restore may have finished since, and its next stage would stop a live cluster.
             if self.clusters.get(&id).and_then(|it| it.restore.as_ref()).is_some_and(Restore::is_running) {
                 self.enter_restore_stage(&id, RestoreStage::Aborted, reason.cause());

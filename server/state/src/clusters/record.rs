@@ -142,6 +142,9 @@ pub struct Cluster {
     /// The cluster's etcd snapshots.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub snapshots: Snapshots,
+    /// The identity of the data in the cluster's etcd.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub etcd_data: crate::record::EtcdData,
     /// The running restore from an etcd snapshot, or else the last one.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub restore: Option<crate::record::Restore>,

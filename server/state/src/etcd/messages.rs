@@ -3,6 +3,8 @@
 use crate::message::messages;
 
 messages! {
+    etcd_join_lacks_space(why) =
+        "{why}: raise quota-backend-bytes under kubeadm.cluster.etcd.local.extraArgs in the cluster file, or free space";
     not_an_abandoned_learner(member) = "member {member} is not a learner left behind by a failed join";
     removing_abandoned_learner(member) = "removing {member}, which was left behind by a failed join";
     etcd_member_not_removed(member, problem) = "etcd member {member} was not removed: {problem}";

@@ -1,6 +1,6 @@
 //! State machine commands for etcd backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::restore::SnapshotJob;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     jobs::commands::check_agent_supports,
     message::{Message, msg},
-    record::{DiscardedSnapshot, Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey, Task},
+    record::{Cluster, DiscardedSnapshot, Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey, Task},
     state::Context,
 };
 
@@ -48,7 +48,8 @@ impl BeginSnapshot {
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
         let input = JobInput::Task(Box::new(Task::TakeSnapshot(SnapshotJob { id: key.id.clone(), without_quorum })));
         state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
-        if let Some(snapshots) = state.clusters.get_mut(&id).map(|cluster| &mut cluster.snapshots) {
+        if let Some(Cluster { snapshots, etcd_data, .. }) = state.clusters.get_mut(&id) {
+            etcd_data.revision_before_snapshot = etcd_data.revision;
             if snapshots.pending.replace(key).is_some() {
                 (snapshots.failures, snapshots.problem) =
                     (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
@@ -62,7 +63,7 @@ impl BeginSnapshot {
 
 /// Records that a voter has stored a new etcd snapshot and verified the node's signature. Also
 /// prunes older snapshots. A snapshot without quorum is discarded if its revision is below that of
-/// the newest snapshot.
+/// the newest snapshot, unless it is suspect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordSnapshot {
@@ -84,7 +85,11 @@ impl RecordSnapshot {
         let Self { node, id, content, server, ceiling_bytes } = self;
         let place = state.check_snapshot(&node, &id, content.bytes, ceiling_bytes)?.clone();
         let without_quorum = state.node(&node)?.snapshot_job(&id).is_some_and(|job| job.without_quorum);
-        let newest = state.newest_snapshot(state.cluster(&place.cluster)?);
+        let suspect = state.judge_snapshot(&place.cluster, &content, without_quorum);
+        let cluster = state.cluster(&place.cluster)?;
+        // The revisions of other data are not comparable.
+        let newest =
+            state.newest_snapshot(cluster).filter(|it| !suspect && it.taken_ms >= cluster.etcd_data.accepted_ms);
         let is_outdated = without_quorum && newest.is_some_and(|newest| content.revision < newest.content.revision);
         let Some(cluster) = state.clusters.get_mut(&place.cluster) else { return Ok(()) };
         let (snapshots, published) = (&mut cluster.snapshots, &cluster.configuration.published);
@@ -96,7 +101,19 @@ impl RecordSnapshot {
         }
         let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.asked_ms);
         let (node, generation, servers) = (place.name, published.number, [server].into());
-        snapshots.kept.push(Snapshot { number, key, taken_ms, node, content, generation, without_quorum, servers });
+        let pins = BTreeSet::new();
+        snapshots.kept.push(Snapshot {
+            number,
+            key,
+            taken_ms,
+            node,
+            content,
+            generation,
+            without_quorum,
+            servers,
+            suspect,
+            pins,
+        });
         if snapshots.generations.iter().all(|other| other.number != generation) {
             snapshots.generations.push(published.clone());
         }

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use muster_cluster::etcd::DataIdentity;
 use serde::{Deserialize, Serialize};
 
-use crate::record::{Cluster, Generation, SealedSecret};
+use crate::record::{Cluster, Generation, Pin, SealedSecret};
 use crate::{Digest, NodeName, message::Message};
 
 /// The etcd snapshots of one cluster. Times are in Unix milliseconds.
@@ -73,6 +74,12 @@ pub struct Snapshot {
     /// The servers that have reported having a copy. Some may have been removed since, so read this
     /// with [`State::holders`](crate::State::holders).
     pub servers: BTreeSet<u64>,
+    /// Whether the snapshot holds other or older data than the cluster had before it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub suspect: bool,
+    /// The reasons why the snapshot must not be pruned.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub pins: BTreeSet<Pin>,
 }
 
 /// The snapshot metadata that a control-plane node has sent and signed.
@@ -95,6 +102,9 @@ pub struct SnapshotContent {
     /// the snapshot contains.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stale_pki: Vec<String>,
+    /// The identity of the snapshot's data.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub identity: DataIdentity,
 }
 
 impl Cluster {
@@ -105,6 +115,11 @@ impl Cluster {
 }
 
 impl Snapshots {
+    /// Returns the snapshots that are not suspect, oldest first.
+    pub fn good(&self) -> impl DoubleEndedIterator<Item = &Snapshot> {
+        self.kept.iter().filter(|snapshot| !snapshot.suspect)
+    }
+
     /// Drops the snapshots for which `should_keep` returns `false`, and the configuration
     /// generations that only they referred to.
     pub fn retain(&mut self, should_keep: impl FnMut(&Snapshot) -> bool) {

@@ -62,6 +62,9 @@ impl ControlMaintenance {
         if self.action == MaintenanceAction::CancelRollout && cluster.is_restoring() {
             return state.cancel_restore(&id);
         }
+        if self.action == MaintenanceAction::Resume && cluster.has_changed_data() {
+            return Err(Refusal::Etcd(msg::restore_or_accept_data(&cluster.spec.name)));
+        }
         if self.action == MaintenanceAction::Resume && cluster.is_paused_for(PauseReason::MayExist) {
             state.check_no_member(cluster)?;
         }

@@ -41,6 +41,8 @@ messages! {
          nothing): {pod}";
     health_gate(why) = "waiting for the health gates, which `muster node uncordon` skips: {why}";
     health_gate_delay(delay) = "the pool's healthGate.delay of {delay} has not passed yet";
+    probe_unavailable(why) = "the probe gate cannot run, so the update is not tested with a new Pod: {why}";
+    sandbox_image_unknown() = "the container runtime's sandbox image is unknown";
     control_plane_restarting(node, kind) = "control plane {node} is running {kind}";
     control_plane_restarts_next() = "a control plane must be restarted first";
     leases_not_renewed(leases) =

@@ -220,6 +220,7 @@ impl State {
             wants_reboot: node.wants_reboot(pool.map(|at| &cluster.spec.pools[at]), now_ms),
             turn: turn.map(|turn| (turn.purpose, turn.step)),
             urgent: turn.is_some_and(|turn| turn.now),
+            awaits_probe: turn.is_some_and(Turn::awaits_probe),
             slow: turn.is_some_and(|turn| turn.is_slow(now_ms)),
             drained_long_ago: turn.is_some_and(|turn| turn.step == Step::Drained && turn.step_ms < trusted_from_ms),
             others_answer: control_plane && turn.is_some_and(do_others_answer),

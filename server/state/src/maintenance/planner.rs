@@ -230,6 +230,7 @@ impl<'a> Planner<'a> {
             Step::Draining => self.wait(if machine.evicts { Wait::Pods(at) } else { Wait::Leases }),
             Step::Drained if self.has_failure && !machine.urgent => {}
             Step::Drained if is_upgrade && !pool.proved && pool.first_works => self.wait(Wait::First(machine.pool)),
+            Step::Drained if machine.awaits_probe => self.wait(Wait::Verify(at)),
             Step::Drained | Step::Working if purpose == Purpose::Remove => {
                 if machine.leaving == Some(Leaving::Allowed) {
                     self.open(

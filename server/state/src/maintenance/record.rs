@@ -385,6 +385,9 @@ pub struct Turn {
     pub healthy_ms: Option<u64>,
     /// Whether the Node stayed unschedulable after the uncordon, because someone else cordoned it.
     pub still_cordoned: bool,
+    /// The result of the probe before the update. `None` unless the node is its pool's canary.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub probe: Option<super::probe::Probe>,
 }
 
 /// A step of a machine's maintenance operation.
@@ -426,6 +429,7 @@ impl Turn {
             verifies: false,
             healthy_ms: None,
             still_cordoned: false,
+            probe: None,
         }
     }
 

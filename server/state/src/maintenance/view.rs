@@ -112,6 +112,8 @@ pub struct Machine {
     pub turn: Option<(Purpose, Step)>,
     /// Whether the machine's maintenance continues even if another machine has failed.
     pub urgent: bool,
+    /// Whether the machine's update waits for the result of a probe Pod.
+    pub awaits_probe: bool,
     /// Whether the machine's drain is taking unusually long.
     pub slow: bool,
     /// Whether the machine was drained so long ago that it may have Pods again.

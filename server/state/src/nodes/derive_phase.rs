@@ -123,6 +123,9 @@ impl State {
         if self.clusters.get(cluster).is_some_and(Cluster::is_restoring) {
             return (Phase::WaitingForInit, msg::cluster_is_restored());
         }
+        if self.clusters.get(cluster).is_some_and(Cluster::has_changed_data) {
+            return (Phase::WaitingForInit, msg::pause_data_changed());
+        }
         if !node.preflight_passed {
             let fatal = preflight.findings.iter().find(|finding| finding.fatal);
             let why = match fatal {

@@ -106,6 +106,9 @@ impl StartRemoval {
 
     /// Checks the removal of one cluster member, apart from etcd's quorum, and describes its steps.
     fn check_member(&self, state: &State, cluster: &Cluster, node: &Node) -> Result<Message, Message> {
+        if cluster.has_changed_data() {
+            return Err(msg::restore_or_accept_data(&cluster.spec.name));
+        }
         if cluster.is_restoring() {
             return Err(msg::removal_during_restore());
         }

@@ -45,9 +45,9 @@ messages! {
     restore_condition_false(condition, why) = "the condition {condition} is False: {why}";
     restore_kubelet_failed(name, why) = "the kubelet of {name} has not registered its Node again: {why}";
     restore_holds_joins(cluster) =
-        "the restored control plane has manual changes or keys that a joining one would lack, so it could reject tokens \
-         or fail to decrypt Secrets. Add the changes to the cluster file and apply it, or accept the difference; then \
-         run `muster cluster resume {cluster}`";
+        "the restored control plane has manual changes or keys that a joining one would lack, so it could reject tokens, \
+         fail to decrypt Secrets or exceed its etcd quota. Add the changes to the cluster file and apply it, or accept \
+         the difference; then run `muster cluster resume {cluster}`";
     restore_without_snapshot() = "no new etcd snapshot could be taken";
     restore_started(number) = "a restore from etcd snapshot {number} has started";
     restore_stage_stop(number) = "etcd snapshot {number} is verified; the old control planes are being stopped";

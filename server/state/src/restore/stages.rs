@@ -186,6 +186,7 @@ impl State {
     /// Discards what Muster knows about the old cluster, and makes the snapshot's version and
     /// configuration those that joining nodes get.
     fn revert_cluster_records(&mut self, id: &ClusterId) {
+        self.reset_etcd_data(id);
         let now_ms = self.now_ms;
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         let Some(snapshot) = cluster.restored_snapshot().cloned() else { return };
@@ -219,7 +220,9 @@ impl State {
         let taken_ms = cluster.restored_snapshot().map_or(0, |snapshot| snapshot.taken_ms);
         let has_own_keys = cluster.restored_snapshot().is_some_and(|snapshot| !snapshot.content.stale_pki.is_empty());
         let drift = cluster.restore.iter().filter_map(|it| self.nodes.get(&it.node)).flat_map(Node::local_changes);
-        let has_own_flags = drift.into_iter().any(|it| matches!(it.component, Component::ApiServer | Component::File));
+        let has_own_flags = drift
+            .into_iter()
+            .any(|it| matches!(it.component, Component::ApiServer | Component::Etcd | Component::File));
         let stopped = self.control_planes(id).filter(|node| node.attempt > 0).filter_map(Node::placement);
         let removed = cluster.deleted_nodes.iter().filter(|(_, at_ms)| **at_ms >= taken_ms).map(|(name, _)| name);
         let powered_off = cluster.restore.iter().flat_map(|restore| &restore.powered_off_names);

@@ -18,6 +18,8 @@ fn stop(fleet: &mut Fleet, machines: &[u8], pods: &[&str]) {
 fn without_api() -> Fleet {
     let mut fleet = configured();
     stop(&mut fleet, &[1, 2, 3], &["kube-apiserver"]);
+    let members = ["cp1", "cp2", "cp3"].map(|name| world::driver::member(name, false));
+    fleet.world.done(world::driver::observe_etcd(&fleet.world.state, &"c1".into(), members.into()));
     fleet.world.done(link(LinkCondition::Unreachable, "refused"));
     fleet
 }

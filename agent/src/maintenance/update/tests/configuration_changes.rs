@@ -32,6 +32,7 @@ pub(super) struct Generation {
     pub(super) overwrite_drift: bool,
     pub(super) cleared_keys: Vec<Key>,
     pub(super) force: bool,
+    pub(super) probe: bool,
 }
 
 impl Generation {
@@ -88,6 +89,7 @@ impl Generation {
             overwrite_drift,
             cleared_keys,
             force: self.force,
+            probe: self.probe,
             control_plane: true,
             ..Target::default()
         };

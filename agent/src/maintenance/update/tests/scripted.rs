@@ -129,6 +129,11 @@ pub(super) struct World {
     pub(super) jobs: u64,
     /// The simulated containerd and host tools. Without it, every program and the runtime exist.
     pub(super) stock: Option<StockMachine>,
+    /// The UID of the probe Pod, which the leader replaces when it is deleted. Only Pod 1 is from
+    /// before the update. 0 if no leader creates one.
+    pub(super) probe_uid: u32,
+    /// A kubelet version or text in the kubelet's configuration with which no new Pod starts.
+    pub(super) starts_no_pods: Option<&'static str>,
 }
 
 impl World {
@@ -283,6 +288,17 @@ impl World {
                     &json!({ "apiVersion": "a", "kubernetesVersion": self.cluster_version }),
                 );
                 Some(json!({ "data": { "ClusterConfiguration": config.to_string() } }))
+            }
+            ("GET", _) if name.contains("muster%2Fprobe") => {
+                let kubelet = self.file(SETTINGS) + self.kubelet.as_deref().unwrap_or_default();
+                let runs = self.probe_uid == 1 || self.starts_no_pods.is_none_or(|text| !kubelet.contains(text));
+                let status = json!({ "containerStatuses": [{ "state": { "running": runs.then(|| json!({})) } }] });
+                let pod = json!({ "metadata": { "name": "probe", "uid": self.probe_uid }, "status": status });
+                Some(json!({ "items": Vec::from_iter((self.probe_uid > 0).then_some(pod)) }))
+            }
+            ("DELETE", "probe") => {
+                self.probe_uid += 1;
+                Some(json!({}))
             }
             ("GET", _) if name.starts_with("pods?") => {
                 let pod = |image| json!({ "spec": { "nodeName": "n1", "containers": [{ "image": image }] } });

@@ -193,8 +193,8 @@ fn manual_edit_of_a_manifest_field_is_preserved_only_by_a_kubeadm_patch_for_that
     live["spec"]["priority"] = json!(1);
     let change = manifest(&live).changes_from(&api_server(&[])).remove(0);
     let with_patch = |name: &str| Settings {
-        join: LocalSettings { patches: "/p/".to_owned(), kubelet_flags: Vec::new() },
-        files: vec![FileVersion { path: format!("/p/{name}"), mode: 0o600, pools: Vec::new(), revision: 1 }],
+        control_plane: LocalSettings { patches: "/p/".to_owned(), kubelet_flags: Vec::new() },
+        files: vec![FileVersion { path: format!("/p/{name}"), mode: 0o600, pools: Vec::new(), content_hash: 1 }],
         ..Settings::default()
     };
     assert!(change.is_kept_by(&with_patch("kube-apiserver+json.yaml"), ""));

@@ -71,8 +71,9 @@ fn commands_reject_unsupported_output_options() {
     let text = without_console.replace(" server join,", "") + ", backup key, completion, dashboard, help, restore";
     check("--output json", false, &format!("{text}, cluster export, cluster import, cluster rbac"));
     check("--output yaml", false, &format!("{text}, audit export, cluster schema, server join"));
-    let tables = "cluster list, cluster snapshot list, cluster snapshot take, events, get, job cancel, job list, \
-        job submit, logs, node list, lock list, server list, token list";
+    let tables = "cluster list, cluster snapshot list, cluster snapshot take, cluster snapshot pin, \
+        cluster snapshot unpin, events, get, job cancel, job list, job submit, logs, node list, lock list, server list, \
+        token list";
     check("--output wide", true, tables);
 }
 

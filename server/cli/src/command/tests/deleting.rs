@@ -43,6 +43,20 @@ async fn cluster_delete_shows_summary_and_requires_confirmation() {
 }
 
 #[tokio::test]
+async fn cluster_delete_says_that_it_deletes_the_etcd_snapshots() {
+    use muster_proto::admin::v1::{EtcdSnapshot, EtcdSnapshots};
+    let (mut world, pinned) = (world(), EtcdSnapshot { pins: vec!["user".into()], ..EtcdSnapshot::default() });
+    world.clusters[0].snapshots =
+        Some(EtcdSnapshots { items: vec![pinned, EtcdSnapshot::default()], ..EtcdSnapshots::default() });
+    let refused = run_with("cluster delete prod", world, Some("n\n")).await;
+    assert!(
+        refused.err.contains("All 2 etcd snapshots of cluster prod (1 of them pinned) will be deleted"),
+        "{}",
+        refused.err
+    );
+}
+
+#[tokio::test]
 async fn cluster_delete_summary_does_not_count_nodes_of_other_clusters() {
     let mut world = world();
     world.clusters.push(mk_cluster("lab"));

@@ -111,6 +111,17 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
 }
 
 #[test]
+fn changed_etcd_data_its_pause_and_its_effects_are_reported_as_one_problem() {
+    use muster_proto::admin::v1::{ClusterMaintenance, SafetyPause};
+    let mut fleet = mk_fleet(1, &[failed("EtcdDataIntact", "OtherData", &[]), failed("DNSReady", "NoEndpoints", &[])]);
+    let pause = SafetyPause { reason: "DataChanged".into(), message: String::new(), next: "restore it".into() };
+    fleet.cluster.maintenance =
+        Some(ClusterMaintenance { safety_pauses: vec![pause], ..ClusterMaintenance::default() });
+    let problem = fleet.only();
+    assert!(problem.next == "restore it" && problem.reason.ends_with("Also affected: DNSReady"), "{problem:#?}");
+}
+
+#[test]
 fn loss_of_etcd_quorum_and_the_failures_it_causes_are_reported_as_one_problem() {
     let effects = [
         unknown("EtcdWritable", 60),

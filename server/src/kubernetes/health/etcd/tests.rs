@@ -53,6 +53,19 @@ fn etcd_conditions_name_the_problem_and_the_affected_member() {
 }
 
 #[test]
+fn database_is_compared_with_the_quota_that_a_new_control_plane_would_get() {
+    let space = |db_bytes: u64, change: fn(&mut muster_cluster::configuration::Settings)| {
+        let report = mk_report(|it| (status(it, 0).db_bytes, status(it, 0).quota_bytes) = (db_bytes, 8 << 30));
+        evaluate(&report, |cluster| change(&mut cluster.configuration.published.settings)).remove(3)
+    };
+    assert_eq!([space(1 << 30, |_| {}), space(3 << 30, |_| {})], ["True BelowQuota", "False JoinQuotaTooSmall"]);
+    let in_file = space(3 << 30, |it| {
+        it.cluster = serde_json::json!({ "etcd": { "local": { "extraArgs": { QUOTA_FLAG: "8589934592" } } } });
+    });
+    assert_eq!([in_file, space(3 << 30, |it| it.control_plane.patches = "/patches".into())], ["True BelowQuota"; 2]);
+}
+
+#[test]
 fn etcd_member_without_a_node_is_reported_only_if_the_node_list_is_available() {
     let (state, cluster) = mk_cluster();
     let members =

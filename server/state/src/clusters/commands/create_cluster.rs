@@ -104,6 +104,7 @@ impl CreateCluster {
             workers_only: limits::clip(&self.workers_only),
             manifests: None,
             snapshots: crate::record::Snapshots::default(),
+            etcd_data: crate::record::EtcdData::default(),
             users_bound: false,
             drift: crate::record::ClusterDrift::default(),
             maintenance: crate::maintenance::record::ClusterMaintenance::default(),

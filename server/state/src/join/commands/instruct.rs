@@ -77,6 +77,9 @@ impl Instruct {
         if cluster.is_restoring() {
             return Some(msg::cluster_is_restored());
         }
+        if cluster.has_changed_data() {
+            return Some(msg::pause_data_changed());
+        }
         if place.role == Role::ControlPlane && !cluster.workers_only.is_empty() {
             return Some(msg::workers_only(&cluster.workers_only));
         }

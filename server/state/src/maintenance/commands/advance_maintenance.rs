@@ -17,6 +17,7 @@ use crate::{
     limits,
     maintenance::{
         Move,
+        probe::Probe,
         record::{Purpose, Stage, StageEntry, Step, Turn},
     },
     message::{Message, ToMessage, msg},
@@ -109,6 +110,10 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         upgrade.old_members.clear();
     }
     let generation = upgrade.generation();
+    // Only the snapshot before the first version is from before the upgrade.
+    let begins_upgrade = upgrade.stages.last().is_some_and(|it| it.stage == Stage::Snapshot)
+        && (generation, upgrade.at) == (None, 0)
+        && newest < VersionNumbers::of(upgrade.version());
     let what = match stage {
         Stage::Check if generation.is_some() => msg::stage_check_configuration(),
         Stage::Prepare if generation.is_some() => msg::stage_prepare_configuration(),
@@ -151,6 +156,9 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     upgrade.stages.drain(..upgrade.stages.len().saturating_sub(STAGES_KEPT));
     if let Some((cluster, number)) = state.clusters.get_mut(id).zip(generation).filter(|_| stage > Stage::Prepare) {
         cluster.configuration.generation_mut(number).into_iter().for_each(|generation| generation.started = true);
+    }
+    if begins_upgrade {
+        state.pin_before_upgrade(id, snapshot.map(|(number, _)| number));
     }
     state.event(false, Reason::RolloutAdvanced, text, Some(id.clone()), None);
     state.refresh_cluster(id);
@@ -257,6 +265,8 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
         patches: cluster.patches_of(node),
         imported: cluster.origin != Origin::Created,
         ignored_checks: ignored.into_iter().map(str::to_owned).collect(),
+        probe: kind == JobKind::UpdateKubelet
+            && node.maintenance.turn.as_ref().is_some_and(|turn| turn.probe == Some(Probe::Passed)),
         ..state.software_target(cluster, node, upgrade.release())
     })
 }
@@ -270,6 +280,9 @@ fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purp
     let required = (purpose == Purpose::Reboot && asked.is_none()).then(msg::reboot_required);
     let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
     state.node_event(false, Reason::MaintenanceStarted, text, id);
+    if purpose == Purpose::Update {
+        state.begin_probe(id);
+    }
     state.refresh_node(id);
 }
 
@@ -300,7 +313,12 @@ impl State {
             name: node.label(),
             daemons: turn.daemons.clone().unwrap_or_default(),
             has_rebooted: turn.boot_id.is_some(),
-            pods: cluster.pool_of(node).map(|pool| pool.health_gate.pods.clone()).unwrap_or_default(),
+            pods: cluster
+                .pool_of(node)
+                .into_iter()
+                .flat_map(|pool| pool.health_gate.pods.clone())
+                .chain(turn.probe_selector())
+                .collect(),
         };
         Drain {
             drain: at(Step::Draining).map(drained).collect(),

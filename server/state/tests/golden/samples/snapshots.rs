@@ -2,12 +2,15 @@
 
 use muster_state::{
     CommandEnvelope, Reply, SecretName,
-    command::{AdoptNode, RecordSnapshotCopies, ReleaseSnapshot, ResealSecrets, UpdateCluster},
+    command::{
+        AcceptEtcdData, AdoptNode, ObserveEtcdData, RecordProbe, RecordSnapshotCopies, ReleaseSnapshot, ResealSecrets,
+        UpdateCluster,
+    },
     record::ClusterSpec,
 };
 
 use super::{plain, rotating};
-use crate::snapshots::{begin, id, record};
+use crate::snapshots::{begin, id, pin, record};
 use crate::world::{self, World};
 
 /// Returns samples of the etcd snapshot commands.
@@ -16,6 +19,8 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/user/ann".into(), node: None };
     let resealed = rotating::resealed(SecretName::SnapshotKey("c1".into(), id(1)));
     let off = ClusterSpec { etcd_snapshots: Some(false), ..world::spec("c1") };
+    let identity = muster_cluster::etcd::DataIdentity { kube_system_uid: "uid".into(), etcd_cluster_id: "e1".into() };
+    let observed = ObserveEtcdData { cluster: "c1".into(), resets: 0, identity, revision: 76, floor: 77 };
     vec![
         ("RestoreCluster", plain(crate::etcd_restore::restore(&["cp2"]))),
         ("AdvanceRestore", plain(muster_state::command::AdvanceRestore { cluster: "c1".into() })),
@@ -26,6 +31,10 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("AdoptNode", plain(AdoptNode { node: "01node".into() })),
         ("ResealSecrets-snapshot", plain(ResealSecrets { secrets: vec![resealed] })),
         ("UpdateCluster-without-snapshots", plain(UpdateCluster::new("c1".into(), 3, off))),
+        ("PinSnapshot", plain(pin(1))),
+        ("ObserveEtcdData", plain(observed)),
+        ("AcceptEtcdData", plain(AcceptEtcdData { cluster: "c1".into() })),
+        ("RecordProbe", plain(RecordProbe { node: "01node".into(), id: 1, result: Err("forbidden".into()) })),
     ]
 }
 
@@ -38,6 +47,10 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RecordSnapshotCopies", Reply::RecordSnapshotCopies(())),
         ("ReleaseSnapshot", Reply::ReleaseSnapshot(())),
         ("AdoptNode", Reply::AdoptNode(())),
+        ("PinSnapshot", Reply::PinSnapshot(())),
+        ("ObserveEtcdData", Reply::ObserveEtcdData(())),
+        ("AcceptEtcdData", Reply::AcceptEtcdData(())),
+        ("RecordProbe", Reply::RecordProbe(())),
     ]
 }
 
@@ -45,5 +58,6 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(begin(1));
     world.done(record(1, 1_000));
+    world.done(pin(1));
     world.done(begin(2));
 }

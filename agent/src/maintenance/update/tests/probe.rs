@@ -1,0 +1,36 @@
+//! Tests of the probe gate.
+
+use serde_json::json;
+
+use super::configuration_changes::{Generation, mk_adopted};
+use super::*;
+
+#[tokio::test(start_paused = true)]
+async fn kubelet_configuration_is_rolled_back_unless_a_new_pod_starts() {
+    for (uid, starts_no_pods, problem) in
+        [(1, None, None), (1, Some("resolvConf"), Some("does not start")), (0, None, Some("could not be tested"))]
+    {
+        let (host, _) = mk_adopted();
+        host.world().probe_uid = uid;
+        host.world().starts_no_pods = starts_no_pods;
+        let generation =
+            Generation { number: 1, pool: json!({ "resolvConf": "/a" }), probe: true, ..Generation::default() };
+        let message = generation.run(&host, UpdateKubelet).await.err().map(|it| it.message).unwrap_or_default();
+        assert!(
+            problem.map_or(message.is_empty(), |it| message.contains(it) && message.contains("were restored")),
+            "{message}"
+        );
+        assert_eq!(host.world().file(SETTINGS).contains("resolvConf"), problem.is_none());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn kubelet_upgrade_is_rolled_back_unless_a_new_pod_starts() {
+    for (starts_no_pods, expected) in [(None, NEW), (Some(NEW), OLD)] {
+        let (host, target) = mk_machine(false);
+        host.world().probe_uid = 1;
+        host.world().starts_no_pods = starts_no_pods;
+        let result = execute(&host, UpdateKubelet, &Target { probe: true, ..target }).await;
+        assert_eq!((result.is_ok(), host.world().kubelet.as_deref()), (expected == NEW, Some(expected)), "{result:?}");
+    }
+}
