@@ -45,7 +45,7 @@ pub enum ProposeError {
         /// The limit in bytes.
         limit: usize,
     },
-    /// The command cannot be serialised, which is a bug; nothing was proposed.
+    /// The command cannot be serialised and decoded again, which is a bug; nothing was proposed.
     #[error("the Raft command cannot be serialized")]
     Malformed,
     /// The proposal timed out. The command may have been applied, or may still be.

@@ -18,7 +18,7 @@ use super::machine::Machine;
 use super::proposal::{Forwarded, Proposal};
 use super::proposer::ForwardedProposal;
 use super::snapshot_receiver::{SnapshotReceiver, UnexpectedChunk};
-use super::state_machine::Shared;
+use super::state_machine::{Shared, restore};
 use super::status::{self, Member};
 use super::transport::{
     AppendRequest, AppendResponse, SnapshotChunk, TransferLeaderRequest, TransportError, VoteRequest, VoteResponse,
@@ -76,6 +76,9 @@ pub enum PeerError {
         /// The index of the first entry that is out of sequence.
         index: u64,
     },
+    /// This server cannot decode the Raft snapshot that it received.
+    #[error("the Raft snapshot cannot be decoded; see the log of the server that received it")]
+    MalformedSnapshot,
     /// Raft has stopped on this server.
     #[error("this server is stopping")]
     Stopped,
@@ -167,8 +170,8 @@ impl<M: Machine> PeerHandle<M> {
     /// chunk restarts the transfer.
     ///
     /// # Errors
-    /// Returns a [`PeerError`] if the sender is not a voter or the chunk names another server as
-    /// leader.
+    /// Returns a [`PeerError`] if the sender is not a voter, the chunk names another server as
+    /// leader, or the complete snapshot cannot be decoded.
     pub async fn install_snapshot(&self, from: Sender, chunk: SnapshotChunk) -> Result<AppendResponse, PeerError> {
         self.admit_voter(from, chunk.vote)?;
         let own = self.raft.with_raft_state(|state| *state.vote_ref()).await.map_err(|_| PeerError::Stopped)?;
@@ -182,6 +185,12 @@ impl<M: Machine> PeerHandle<M> {
             Ok(None) => return Ok(AppendResponse::Success),
             Err(UnexpectedChunk) => return Ok(AppendResponse::Conflict),
         };
+        // openraft treats an error during the installation as fatal.
+        let decode = move || restore::<M>(&snapshot.meta, &snapshot.snapshot).map(drop).map(|()| snapshot);
+        let snapshot = process::blocking(decode).await.map_err(|error| {
+            tracing::error!(from = from.id, err = %error, "refused a Raft snapshot that cannot be decoded");
+            PeerError::MalformedSnapshot
+        })?;
         let own = self.raft.install_full_snapshot(vote, snapshot).await.map_err(|_| PeerError::Stopped)?.vote;
         Ok(if own == vote { AppendResponse::Success } else { AppendResponse::HigherVote(own) })
     }

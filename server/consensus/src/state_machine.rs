@@ -33,7 +33,8 @@ use super::pending::PendingProposals;
 use super::proposal::Outcome;
 use super::state_hash::{Checkpoint, StateHashes};
 use super::types::{Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
-use snapshot::{SnapshotBuilder, publish_saved_index, restore, save};
+pub(super) use snapshot::restore;
+use snapshot::{SnapshotBuilder, publish_saved_index, save};
 
 thread_local! {
     /// The memory address of the state that this thread has locked in [`Shared::read_machine`], or

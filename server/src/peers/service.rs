@@ -377,7 +377,7 @@ fn refused(error: PeerError) -> Status {
         PeerError::NotAMember { .. } | PeerError::NotAVoter { .. } | PeerError::NotItsOwn { .. } => {
             Status::permission_denied(error.to_string())
         }
-        PeerError::Gap { .. } => Status::invalid_argument(error.to_string()),
+        PeerError::Gap { .. } | PeerError::MalformedSnapshot => Status::invalid_argument(error.to_string()),
         PeerError::Stopped => Status::unavailable(error.to_string()),
     }
 }

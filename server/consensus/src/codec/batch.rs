@@ -18,14 +18,18 @@ pub struct Rendered<M: Machine> {
 }
 
 impl<M: Machine> Rendered<M> {
-    /// Serializes the command to JSON.
+    /// Serializes the command to JSON, and replaces it with what that JSON decodes to. The proposer
+    /// therefore applies the same value as the other servers, and as its own log replay.
     ///
     /// # Errors
     /// Returns [`Error::Form`] if the command cannot be serialized, such as a map with non-string
-    /// keys.
+    /// keys, or if no server could decode it.
     pub fn new(command: M::Command) -> Result<Self, Error> {
-        let json =
-            serde_json::to_string(&command).map_err(|error| Error::form("a command", describe_json_error(&error)))?;
+        let what = "a command";
+        let json = serde_json::to_string(&command).map_err(|error| Error::form(what, describe_json_error(&error)))?;
+        // The parser limits nesting, and a log entry holds its commands 2 levels deep.
+        let form: BatchForm<M::Command> = from_text(what, &format!("{{\"now_ms\":0,\"commands\":[{json}]}}"))?;
+        let command = form.commands.into_iter().next().ok_or_else(|| Error::form(what, "is empty"))?;
         Ok(Self { command, json })
     }
 
@@ -137,4 +141,48 @@ pub fn parse_batch<M: Machine>(json: &str) -> Result<Batch<M>, Error> {
     };
     let parts: Arc<[Part<M>]> = headers.iter().map(part).collect();
     Ok(Batch::from_parts(stamp, parts, json))
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_state::{CommandEnvelope, State, command::UpdateCluster, record::ClusterSpec};
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+
+    fn mk_update(change: impl FnOnce(&mut ClusterSpec)) -> CommandEnvelope {
+        let mut spec = ClusterSpec::default();
+        change(&mut spec);
+        UpdateCluster::new("c1".into(), 1, spec).into()
+    }
+
+    /// Returns the command as its proposer applies it, and as the other servers do.
+    fn applied(command: CommandEnvelope) -> Result<[CommandEnvelope; 2], Error> {
+        let id = ProposalId { server: 1, generation: 1, sequence: 1, first_pending: 1 };
+        let own = batch::<State>(Stamp { now_ms: 1 }, &[(None, pack(id, vec![Rendered::new(command)?]))]);
+        let other = parse_batch(own.json()).expect("an accepted command can be decoded");
+        Ok([own, other].map(|batch| batch.parts()[0].commands[0].clone()))
+    }
+
+    #[test]
+    fn proposer_does_not_apply_a_field_that_the_encoding_omits() {
+        let [own, other] = applied(mk_update(|spec| spec.manifests = Some(Vec::new()))).unwrap();
+        assert_eq!(own, other);
+    }
+
+    #[test]
+    fn command_that_is_nested_too_deeply_for_a_log_entry_is_not_proposed() {
+        let nested = |depth| (0..depth).fold(json!(1), |inner, _| json!([inner]));
+        let is_accepted = |depth: &u32| applied(mk_update(|spec| spec.kubeadm.kubelet = nested(*depth))).is_ok();
+        assert!((1..30).contains(&(100..130).filter(is_accepted).count()));
+    }
+
+    proptest! {
+        #[test]
+        fn floats_survive_encoding(number in prop_oneof![Just(9.990_360_091_919_841e-9), any::<f64>()]) {
+            let command = mk_update(|spec| spec.kubeadm.kubelet = json!({ "memoryThrottlingFactor": number }));
+            prop_assert_eq!(applied(command.clone()).unwrap(), [command.clone(), command]);
+        }
+    }
 }

@@ -117,3 +117,18 @@ async fn learner_catches_up_after_its_hung_disk_recovers() {
     group.wait_converged(&[1, 2]).await;
     group.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_refuses_a_malformed_snapshot_and_keeps_running() {
+    let group = Group::with_voters(&[1, 2], 1_000_000).await;
+    group.wait_converged(&[1, 2]).await;
+    let peer = group.server(2).peer();
+    let metrics = peer.raft.metrics().borrow_watched().clone();
+    let last_log_id = metrics.last_applied.map(|last| LogId { index: last.index + 100, ..last });
+    let meta = crate::types::SnapshotMeta { last_log_id, last_membership: (*metrics.membership_config).clone() };
+    let chunk = SnapshotChunk { vote: metrics.vote, meta, offset: 0, data: b"no snapshot".to_vec(), done: true };
+    assert_eq!(peer.install_snapshot(voter(1), chunk).await.err(), Some(PeerError::MalformedSnapshot));
+    write(&group.server(1), "after").await.unwrap();
+    group.wait_converged(&[1, 2]).await;
+    group.stop().await;
+}

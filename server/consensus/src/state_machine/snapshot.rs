@@ -14,7 +14,7 @@ use crate::machine::Machine;
 use crate::state_hash::StateHashes;
 use crate::types::{LogId, Snapshot, SnapshotMeta, TypeConfig};
 
-pub(super) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
+pub(crate) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
     let (sessions, left, machine) = codec::parse_state::<M>(state)?;
     let machine = M::from_snapshot(machine).map_err(|detail| codec::Error::form("a snapshot's state", detail))?;
     let membership = meta.last_membership.clone();
