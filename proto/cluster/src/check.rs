@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::{
     Admission, ClusterSpec, Discovery, Pool, Role,
+    document::INTEGER_MAX,
     names::{check_addresses, check_label, check_subdomain, check_subnets},
     naming::NamePattern,
 };
@@ -47,12 +48,11 @@ impl Faults {
 
 /// Rejects integers that a `google.protobuf.Struct`, whose numbers are doubles, would round.
 fn check_integers(value: &Value) -> Result<(), String> {
-    const EXACT_MAX: u128 = 1 << 53;
     match value {
         Value::Array(items) => items.iter().try_for_each(check_integers),
         Value::Object(fields) => fields.values().try_for_each(check_integers),
-        Value::Number(number) if number.as_i128().is_some_and(|it| it.unsigned_abs() > EXACT_MAX) => {
-            Err(format!("{number} is too large for the API: use at most {EXACT_MAX}"))
+        Value::Number(number) if number.as_i128().is_some_and(|it| it.unsigned_abs() > INTEGER_MAX.into()) => {
+            Err(format!("{number} is too large for the API: use at most {INTEGER_MAX}"))
         }
         _ => Ok(()),
     }
@@ -63,6 +63,9 @@ impl ClusterSpec {
     /// Kubernetes version, the control plane endpoint, or anything that depends on the version.
     #[must_use]
     pub fn faults(&self) -> Vec<Fault> {
+        if let Err(fault) = self.check_size() {
+            return vec![fault];
+        }
         let mut faults = Faults::default();
         let kubernetes = &self.kubernetes;
         faults.check("metadata.name", check_label(&self.name));

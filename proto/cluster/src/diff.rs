@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::ClusterSpec;
+use crate::{ClusterSpec, document::item_key};
 
 type FieldChange = (String, Option<(String, String)>);
 
@@ -65,10 +65,7 @@ fn parts(value: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
     match value {
         None => Some(BTreeMap::new()),
         Some(Value::Object(fields)) => Some(fields.iter().map(|(name, value)| (format!(".{name}"), value)).collect()),
-        Some(Value::Array(items)) => items
-            .iter()
-            .map(|item| Some((format!("[{}]", item.get("name").or(item.get("path"))?.as_str()?), item)))
-            .collect(),
+        Some(Value::Array(items)) => items.iter().map(|item| Some((format!("[{}]", item_key(item)?), item))).collect(),
         Some(_) => None,
     }
 }

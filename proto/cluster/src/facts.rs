@@ -278,8 +278,14 @@ impl Preflight {
     /// the machine's timestamp with its offset from the server's time, `now_ms`.
     #[must_use]
     pub fn accepted(self, now_ms: u64) -> Self {
-        let offset = i128::from(self.agent_unix_ms) - i128::from(now_ms);
-        Self { agent_unix_ms: 0, clock_offset_ms: i64::try_from(offset).unwrap_or(i64::MAX), ..self.cut(LIST_MAX) }
+        let clock_offset_ms = Self::clock_offset_ms(self.agent_unix_ms, now_ms);
+        Self { agent_unix_ms: 0, clock_offset_ms, ..self.cut(LIST_MAX) }
+    }
+
+    /// Returns a machine's clock minus the server's, in milliseconds, clamped to what a report stores.
+    #[must_use]
+    pub fn clock_offset_ms(agent_unix_ms: u64, now_ms: u64) -> i64 {
+        fields::clamp_signed(i64::try_from(i128::from(agent_unix_ms) - i128::from(now_ms)).unwrap_or(i64::MAX))
     }
 
     /// Returns whether the report has no fatal findings.

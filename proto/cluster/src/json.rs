@@ -14,12 +14,13 @@ impl ClusterSpec {
     /// ignored.
     ///
     /// # Errors
-    /// Returns the first field that cannot be parsed, with the reason.
+    /// Returns the first field that cannot be parsed or exceeds a [size limit](crate::document), with the reason.
     pub fn from_json(text: &str) -> Result<Self, Fault> {
         let fault = |field: String, error: &Error| Fault { field, problem: error.to_string() };
         let document: Value = serde_json::from_str(text).map_err(|error| fault("spec".to_owned(), &error))?;
-        serde_path_to_error::deserialize(document)
-            .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))
+        let spec: Self = serde_path_to_error::deserialize(document)
+            .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))?;
+        spec.check_size().map(|()| spec)
     }
 
     /// Returns the JSON form in which the spec is sent and stored.

@@ -36,6 +36,7 @@ pub mod claim;
 pub mod condition;
 pub mod configuration;
 mod diff;
+pub mod document;
 pub mod drift;
 pub mod duration;
 pub mod enums;

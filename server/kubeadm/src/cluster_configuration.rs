@@ -52,14 +52,13 @@ impl ClusterConfiguration {
     /// same names in all versions.
     ///
     /// # Errors
-    /// Returns [`ParseConfigurationError`] if the input is not valid YAML or a field has the wrong type.
+    /// Returns [`ParseConfigurationError`] if the input is not valid YAML, is too large, or has a
+    /// field of the wrong type.
     pub fn parse(yaml: &str) -> Result<Self, ParseConfigurationError> {
-        let options = || serde_saphyr::options! { with_snippet: false };
-        let read = serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?;
-        Ok(Self {
-            whole: serde_saphyr::from_str_with_options(yaml, options()).map_err(|_| ParseConfigurationError)?,
-            ..read
-        })
+        let whole = crate::live_document::parse("ClusterConfiguration", yaml).map_err(|_| ParseConfigurationError)?;
+        let options = serde_saphyr::options! { with_snippet: false };
+        let read = serde_saphyr::from_str_with_options(yaml, options).map_err(|_| ParseConfigurationError)?;
+        Ok(Self { whole, ..read })
     }
 
     /// Returns the control-plane endpoint, adding the default port if it was omitted, or `None` if

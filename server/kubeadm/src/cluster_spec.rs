@@ -23,6 +23,9 @@ const KUBELET_PATCHES_SINCE: u32 = 25;
 /// messages could reveal the secrets.
 #[must_use]
 pub fn faults(spec: &ClusterSpec) -> Vec<Fault> {
+    if let Err(fault) = spec.check_size() {
+        return vec![fault];
+    }
     let secrets = spec_secrets::faults(spec);
     if !secrets.is_empty() {
         return secrets;

@@ -275,7 +275,7 @@ impl Survey {
 
     /// Returns the cluster's `KubeletConfiguration`, or null if it was not read.
     fn kubelet_fields(&self) -> Value {
-        self.kubelet.as_found().and_then(|text| serde_saphyr::from_str(text).ok()).unwrap_or_default()
+        self.kubelet.as_found().and_then(|text| crate::live_document::parse("kubelet", text).ok()).unwrap_or_default()
     }
 
     fn known(&self, configuration: &ClusterConfiguration) -> ClusterHosts {

@@ -49,6 +49,7 @@ pub mod join_command;
 pub mod jws;
 pub mod kubeadm_file;
 pub mod labels;
+pub mod live_document;
 pub mod manifests;
 mod node_specific_flags;
 pub mod pin;

@@ -153,8 +153,8 @@ async fn disable_addon(
 ) -> Result<(), LinkError> {
     let unreadable = || LinkError::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
-    let config = serde_saphyr::from_str(text(&map["data"]["ClusterConfiguration"])).ok().filter(Value::is_object);
-    let mut config: Value = config.ok_or_else(unreadable)?;
+    let config = muster_kubeadm::live_document::parse("", text(&map["data"]["ClusterConfiguration"]));
+    let mut config = config.map_err(|_| unreadable())?;
     // With the earlier config versions, kubeadm skips add-ons that are not installed.
     if config[addon.field()]["disabled"] == true || WITHOUT_DISABLED.iter().any(|api| config["apiVersion"] == *api) {
         return Ok(());

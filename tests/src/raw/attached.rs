@@ -57,6 +57,14 @@ impl Attached {
         Ok(Self { tx, inbound })
     }
 
+    /// Sends a message without waiting for a response.
+    ///
+    /// # Errors
+    /// Fails if the stream has ended.
+    pub async fn send(&self, message: Outgoing) -> Result<()> {
+        Ok(self.tx.send(AgentMessage { message: Some(message) }).await?)
+    }
+
     /// Sends a report and waits until the server acknowledges it.
     ///
     /// # Errors

@@ -27,6 +27,7 @@ mod false_success;
 mod fleet;
 mod free_text;
 mod hosted_dashboard;
+mod hostile_input;
 mod identities;
 mod impersonation;
 mod install;

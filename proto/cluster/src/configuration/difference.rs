@@ -93,6 +93,13 @@ impl Difference {
         Self { component: Component::File, kind: Kind::Field, name, value: Some(REDACTED.to_owned()) }
     }
 
+    /// Returns the difference for a ConfigMap's document that cannot be compared because of `fault`.
+    #[must_use]
+    pub fn of_unreadable(component: Component, fault: &crate::Fault) -> Self {
+        let name = clip_to(&format!("{} ({})", clip_to(&fault.field, CLAIM_MAX / 2), fault.problem), CLAIM_MAX);
+        Self { component, kind: Kind::Field, name, value: Some(REDACTED.to_owned()) }
+    }
+
     /// Returns the difference for the leaf at `path` of a ConfigMap's document.
     pub(super) fn of_leaf(component: Component, path: &[String], leaf: Option<&Value>) -> Self {
         let kind = match List::containing(path) {

@@ -6,7 +6,7 @@ use super::{Dropped, Finding};
 use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 use crate::configuration::difference::Difference;
-use crate::configuration::encryption::KeyFingerprint;
+use crate::document::INTEGER_MAX;
 use crate::install::disk::Disk;
 
 /// A label and a value for display. The value is untrusted, so callers must escape control and
@@ -102,7 +102,7 @@ pub(super) trait Value {
         1
     }
 
-    /// Truncates lists to `list_max` entries and strings to their length limits.
+    /// Truncates lists to `list_max` entries and strings to their length limits, and clamps numbers.
     fn cut(&mut self, list_max: usize);
 }
 
@@ -124,7 +124,7 @@ impl Value for String {
 
 /// Implements `Value` for fixed-size types that contain no strings.
 macro_rules! fixed_size {
-    ($($type:ty: $display_rows:expr),*) => {$(
+    ($($type:ty: $display_rows:expr $(=> $clamp:expr)?),*) => {$(
         impl Value for $type {
             fn display_rows(&self) -> Vec<String> {
                 vec![$display_rows(self)]
@@ -134,11 +134,22 @@ macro_rules! fixed_size {
                 Vec::new()
             }
 
-            fn cut(&mut self, _: usize) {}
+            fn cut(&mut self, _: usize) {
+                $(*self = $clamp(*self);)?
+            }
         }
     )*};
 }
-fixed_size!(bool: yes_or_no, u16: u16::to_string, u32: u32::to_string, u64: u64::to_string, i64: i64::to_string);
+fixed_size!(bool: yes_or_no, u16: u16::to_string, u32: u32::to_string, u64: u64::to_string => clamp_unsigned, i64: i64::to_string => clamp_signed);
+
+fn clamp_unsigned(number: u64) -> u64 {
+    number.min(INTEGER_MAX)
+}
+
+/// Limits a number to the range that every client can decode from a `google.protobuf.Struct`.
+pub(super) fn clamp_signed(number: i64) -> i64 {
+    number.clamp(-INTEGER_MAX.cast_signed(), INTEGER_MAX.cast_signed())
+}
 
 fn yes_or_no(is: &bool) -> String {
     if *is { "yes" } else { "no" }.to_owned()
@@ -267,6 +278,8 @@ impl Value for CertificateValidity {
 
     fn cut(&mut self, list_max: usize) {
         self.name.cut(list_max);
+        self.ends_ms.cut(list_max);
+        self.life_ms.cut(list_max);
     }
 }
 
@@ -290,7 +303,8 @@ impl Value for Vec<Disk> {
 
     fn cut(&mut self, list_max: usize) {
         self.truncate(list_max);
-        for Disk { id, name, model, serial, signature, .. } in self {
+        for Disk { id, name, model, serial, signature, size, .. } in self {
+            size.cut(list_max);
             [id, name, model, serial, signature].into_iter().for_each(|text| text.cut(list_max));
         }
     }

@@ -15,7 +15,7 @@ use muster_cluster::{
     configuration::{
         Settings,
         config_map::{self, ConfigMapChange},
-        difference::Component,
+        difference::{Component, Difference},
     },
     facts::LIST_MAX,
 };
@@ -136,15 +136,26 @@ impl ConfigMap {
         format!("/api/v1/namespaces/kube-system/configmaps/{}", self.name)
     }
 
-    fn document(&self, object: &Value) -> Option<Value> {
-        serde_saphyr::from_str(text(&object["data"][self.key])).ok().filter(Value::is_object)
+    fn document(&self, object: &Value) -> Result<Value, muster_cluster::Fault> {
+        muster_kubeadm::live_document::parse(self.key, text(&object["data"][self.key]))
+    }
+
+    /// Returns the manual edits in the ConfigMap `object`. A document that cannot be compared counts
+    /// as one edit, whose name gives the reason.
+    fn drift(&self, object: &Value, settings: &Settings) -> Vec<Difference> {
+        match self.document(object) {
+            Ok(live) => config_map::drift(self.component, &live, (self.fields)(settings)),
+            Err(_) if object["data"][self.key].is_null() => Vec::new(),
+            Err(fault) => vec![Difference::of_unreadable(self.component, &fault)],
+        }
     }
 
     /// Returns the ConfigMap's document with `change` applied, or `None` if it is already up to
     /// date.
     fn changed(&self, object: &Value, change: &ConfigMapChange) -> Result<Option<String>, Interruption> {
         let unreadable = || Interruption::Failed(format!("ConfigMap {} has no valid {}", self.name, self.key));
-        let mut document = self.document(object).ok_or_else(unreadable)?;
+        let mut document =
+            self.document(object).map_err(|fault| Interruption::Failed(format!("ConfigMap {}: {fault}", self.name)))?;
         let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
         let changed = change.apply(&mut document).then(|| serde_saphyr::to_string_with_options(&document, options));
         changed.transpose().map_err(|_| unreadable())
@@ -426,12 +437,7 @@ async fn check_drift(client: &Client, server: &Server, id: &ClusterId) -> Result
     let mut drift = Vec::new();
     for map in [KUBEADM, KUBELET, PROXY] {
         match find(client, &map.path()).await {
-            Ok(object) => drift.extend(
-                object
-                    .and_then(|object| map.document(&object))
-                    .into_iter()
-                    .flat_map(|live| config_map::drift(map.component, &live, (map.fields)(&settings))),
-            ),
+            Ok(object) => drift.extend(object.iter().flat_map(|object| map.drift(object, &settings))),
             Err(error) => {
                 tracing::debug!(cluster = %id, err = %error, "failed to read ConfigMap {}", map.name);
                 return Ok(());

@@ -4,7 +4,7 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use muster_state::command::RecordLostEntries;
+use muster_state::{command::RecordLostEntries, facts::Preflight};
 use tonic::Status;
 
 use super::{NodeStream, ToAgent, last_hello};
@@ -51,7 +51,7 @@ pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Res
 /// latest Raft log position.
 pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Result<(), Status> {
     let store = &stream.server.store;
-    let offset_ms = i64::try_from(i128::from(agent_unix_ms) - i128::from(store.clock_ms())).unwrap_or(i64::MAX);
+    let offset_ms = Preflight::clock_offset_ms(agent_unix_ms, store.clock_ms());
     let recorded_ms = store.read(|state| Some(state.nodes.get(&stream.node.id)?.preflight.as_ref()?.clock_offset_ms));
     if recorded_ms.is_some_and(|recorded_ms| recorded_ms.abs_diff(offset_ms) >= OFFSET_STEP_MS)
         && let Some(mut hello) = last_hello(stream)

@@ -1,0 +1,57 @@
+//! Parses the YAML documents in a running cluster's ConfigMaps. Users of that cluster can edit them
+//! without a Muster account, so they are untrusted.
+
+use muster_cluster::{Fault, document};
+use serde_json::Value;
+
+/// The parser's limit on keys and values, including those that aliases repeat. It is above the limits
+/// of [`document`], whose errors name a path.
+const PARSED_NODES_MAX: usize = 8 * document::VALUES_MAX;
+/// The parser's limit on text, in bytes, including what aliases repeat. A ConfigMap holds 1 MiB.
+const PARSED_BYTES_MAX: usize = 1024 * 1024;
+
+/// Parses a YAML mapping that is within the limits of [`document`].
+///
+/// # Errors
+/// Returns the problem, with a path that starts with `root`. It quotes no value.
+pub fn parse(root: &str, yaml: &str) -> Result<Value, Fault> {
+    let options = serde_saphyr::options! {
+        with_snippet: false,
+        budget: serde_saphyr::budget! {
+            max_nodes: PARSED_NODES_MAX,
+            max_total_scalar_bytes: PARSED_BYTES_MAX,
+            max_recorded_anchor_events: 2 * PARSED_NODES_MAX,
+            max_recorded_anchor_bytes: PARSED_BYTES_MAX,
+        },
+    };
+    let parsed = serde_saphyr::from_str_with_options(yaml, options).ok().filter(Value::is_object);
+    let parsed = parsed.ok_or_else(|| Fault {
+        field: root.to_owned(),
+        problem: format!(
+            "is not a YAML mapping of at most {} levels, {} values and {} bytes",
+            document::DEPTH_MAX,
+            document::VALUES_MAX,
+            document::TEXT_BYTES_MAX
+        ),
+    })?;
+    document::check(root, &parsed).map(|()| parsed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn document_with_a_long_key_above_many_fields_is_refused() {
+        let fields: String = (0..4_000).map(|number| format!("  f{number}: 1\n")).collect();
+        assert!(parse("kubelet", &format!("logging:\n{fields}")).is_ok());
+        let error = parse("kubelet", &format!("? {}\n:\n{fields}", "k".repeat(100_000))).unwrap_err().to_string();
+        assert!(error.starts_with("kubelet.kkk") && error.contains("limit of 320 bytes"), "{error}");
+    }
+
+    #[test]
+    fn aliases_count_as_what_they_repeat() {
+        let yaml = format!("a: &a {}\nb: [{}]", "x".repeat(100_000), ["*a"; 20].join(", "));
+        assert!(parse("kubelet", &yaml).unwrap_err().problem.starts_with("is not a YAML mapping of at most"));
+    }
+}

@@ -1,0 +1,77 @@
+//! Tests that no cluster file and no report of a machine disturbs the servers or their other users.
+
+use anyhow::{Context as _, Result, ensure};
+use muster_proto::AdminClient;
+use muster_proto::admin::v1::ApplyClusterRequest;
+use muster_proto::join::v1::agent_message::Message;
+use muster_state::facts::Preflight;
+use muster_tests::raw::{Applicant, Attached, Listener, connect, user};
+use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
+/// Applies the cluster `dev` with these kubelet fields through the API, which skips the CLI's checks.
+async fn apply(server: &Server, request_id: &str, kubelet: Value) -> Result<Result<(), tonic::Status>> {
+    let client = AdminClient::new(connect(server, Listener::Users, Some(user(server)?)).await?);
+    let kubernetes = json!({ "version": "v1.34.3", "endpoint": "k8s.dev:6443" });
+    let spec = json!({ "name": "dev", "kubernetes": kubernetes, "keyAlgorithm": "ECDSA-P256", "kubeadm": { "kubelet": kubelet } });
+    let spec = Some(serde_json::from_value(spec)?);
+    let request = ApplyClusterRequest { request_id: request_id.into(), spec, ..Default::default() };
+    Ok(client.clusters().apply_cluster(request).await.map(drop))
+}
+
+/// Joins the worker `w1`, and returns its stream.
+fn attach_worker(server: &Server, runtime: &Runtime) -> Result<Attached> {
+    ClusterFile::new("dev").pool("worker", "worker", "token", &[]).apply(server)?;
+    let token = server.done(&["token", "create", "--pool=worker", "--node=w1", "-q"])?;
+    runtime.block_on(async {
+        let machine = Applicant::new("w1")?;
+        Attached::open(server, &machine.admitted(server, token.trim()).await?, &machine).await
+    })
+}
+
+#[test]
+fn oversized_spec_is_refused_and_the_deepest_accepted_one_can_be_listed() -> Result<()> {
+    let (server, runtime) = (Server::bootstrap()?, Runtime::new()?);
+    let nested = |depth| (0..depth).fold(json!(1), |inner, _| json!({ "logging": inner }));
+    runtime.block_on(apply(&server, "deepest", nested(16)))??;
+    let fields: Value = (0..3_000).map(|number| (format!("f{number}"), json!(1))).collect();
+    let wide = json!({ "logging": { "k".repeat(50_000): fields } });
+    for (limit, kubelet) in [("limit of 16 levels", nested(17)), ("limit of 320 bytes", wide)] {
+        let refusal = runtime.block_on(apply(&server, limit, kubelet))?.err().context(limit)?;
+        let message = refusal.message();
+        ensure!(message.starts_with("spec.kubeadm.kubelet.logging.") && message.contains(limit), "{message}");
+    }
+    for line in ["status", "get clusters", "cluster export dev", "cluster delete dev --yes"] {
+        let output = server.muster(&line.split(' ').collect::<Vec<_>>())?;
+        ensure!(output.stdout.contains("dev") && !output.stderr.contains("decode"), "{line}: {output:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn float_is_the_same_after_a_log_replay_and_after_loading_a_snapshot() -> Result<()> {
+    let (mut server, number) = (Server::bootstrap()?, 9.990_360_091_919_841e-9);
+    Runtime::new()?.block_on(apply(&server, "r1", json!({ "memoryThrottlingFactor": number })))??;
+    for _ in 0..2 {
+        server.kill_and_restart()?;
+        server.wait_ready()?;
+        let listed = server.done(&["get", "clusters", "-o", "json"])?;
+        ensure!(listed.contains("9.990360091919841e-9"), "{listed}");
+        server.done(&["server", "snapshot"])?;
+    }
+    Ok(())
+}
+
+#[test]
+fn worker_with_an_absurd_clock_can_be_listed_and_locked() -> Result<()> {
+    let (server, runtime) = (Server::bootstrap()?, Runtime::new()?);
+    let worker = attach_worker(&server, &runtime)?;
+    let report = Preflight { agent_unix_ms: u64::MAX, kernel: "absurd".into(), ..Preflight::default() };
+    runtime.block_on(worker.send(Message::Preflight(report.into())))?;
+    eventually("the report is listed", MEDIUM_TIMEOUT, || {
+        let listed = server.done(&["get", "nodes", "-o", "json"]).map_err(|error| format!("{error:#}"))?;
+        if listed.contains("absurd") { Ok(()) } else { Err(listed) }
+    })?;
+    server.done(&["node", "lock", "w1", "--reason=test"]).map(drop)
+}
