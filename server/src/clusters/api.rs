@@ -77,7 +77,6 @@ pub(crate) async fn apply(
         return Err(propose_status(muster_state::Refusal::NeedsAdministrator(why.into()).into()));
     }
     let files = take_contents(request.get_mut().manifests.as_mut());
-    let scope = crate::api::admin::confine::scope(server, &request)?;
     let mut managed = ManifestFiles { files: std::mem::take(&mut request.get_mut().files) };
     let managed = take_contents(Some(&mut managed)).into_iter().flatten().collect();
     let (request, mut body) = read_mutation(server, request)?;
@@ -93,7 +92,6 @@ pub(crate) async fn apply(
         tokens,
         dry_run,
         is_preview,
-        scope,
         resource_version: body.resource_version,
         force,
         already_applied,

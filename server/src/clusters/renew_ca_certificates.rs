@@ -69,6 +69,7 @@ mod tests {
             caller: "c".into(),
             id: id.into(),
             digest: muster_state::Digest([0; 32]),
+            scope: muster_state::record::UserScope::Fleet,
         };
         let id = create::run(server, request("1"), mk_spec(), Default::default(), PkiSource::Generated).await.unwrap();
         let cluster = || server.store.read(|state| state.cluster(&id).cloned()).unwrap();

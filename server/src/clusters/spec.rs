@@ -54,7 +54,8 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
     let own = || id.into_iter().flat_map(|id| state.nodes_of(id));
     let is_new = !id.and_then(|id| state.clusters.get(id)).is_some_and(|cluster| cluster.initialised);
     // Users who are limited to this cluster must not learn the addresses of other machines.
-    let has_own_users = id.is_some_and(|id| state.users.values().any(|user| user.scope.0.contains(id)));
+    let has_own_users =
+        id.is_some_and(|id| state.users.values().any(|user| user.scope.clusters().any(|own| own == id)));
     let is_visible = |node| !has_own_users || state.owner_of(node) == id;
     let waiting = is_new.then(|| state.nodes.values().filter(|node| node.placement().is_none() && is_visible(node)));
     // A machine's first address is that of its default route. Later ones may belong to the network

@@ -44,7 +44,7 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
     let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
     let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
     let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Forget);
-    let before = may_go.then(|| Filter::default().view(server, &id)).flatten();
+    let before = may_go.then(|| Filter::everything().view(server, &id)).flatten();
     let (node, store) = (id.clone(), &server.store);
     let decided = match decision {
         NodeOperation::Deny => store.propose_for(request, DenyNode { node, reason }).await,
@@ -117,7 +117,7 @@ pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, wo
     let removed_node = || Node { id: id.to_string(), ..Node::default() };
     // A removed node has no suggested next command.
     let was = || Node { next: String::new(), ..before.unwrap_or_else(removed_node) };
-    Filter { workers_only, ..Filter::default() }.view(server, id).unwrap_or_else(was)
+    Filter { workers_only, ..Filter::everything() }.view(server, id).unwrap_or_else(was)
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
@@ -147,6 +147,11 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
+    /// Returns a filter that matches all nodes, to render one that the caller was authorised to change.
+    fn everything() -> Self {
+        Self::default().within(UserScope::Fleet)
+    }
+
     /// Parses a filter. An ambiguous id prefix is rejected. An unknown name or id is accepted,
     /// because that node may appear later.
     pub(crate) fn of(

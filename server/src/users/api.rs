@@ -63,7 +63,8 @@ pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> Rp
         "" => Err(OperationError::invalid("clusters", "must not contain an empty name")),
         text => server.store.read(|state| resolve::cluster(state, "clusters", text).map(|cluster| cluster.id.clone())),
     };
-    let scope = UserScope(clusters.iter().map(find).collect::<Result<_, _>>().map_err(operation_status)?);
+    let limited_to = clusters.iter().map(find).collect::<Result<_, _>>().map_err(operation_status)?;
+    let scope = if clusters.is_empty() { UserScope::Fleet } else { UserScope::Clusters(limited_to) };
     let ttl_ms = (ttl_seconds > 0).then(|| ttl_seconds.saturating_mul(1000));
     // Otherwise the caller could outlast its own lifetime under another name.
     let expires_ms = server.store.read(|state| state.users.get(&caller_name)?.expires_ms);

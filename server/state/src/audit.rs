@@ -62,7 +62,13 @@ impl Action {
             // Re-enrolment with a device key writes its own audit record and uses no token.
             Command::Enrol(it) if it.device_key_worker(state).is_some() => return None,
             Command::Enrol(it) => return Some(Self::enrolment(&it.from, &it.key, &it.token.as_ref()?.0)),
-            Command::ApproveNode(it) => msg::with_key(&node(&it.node), &it.key),
+            Command::ApproveNode(it) => {
+                let approved = msg::with_key(&node(&it.node), &it.key);
+                match it.replace.then(|| it.preview(state).ok()).flatten().filter(|(_, others)| !others.is_empty()) {
+                    Some((_, others)) => msg::replacing(&approved, &Message::list(others.iter().map(node))),
+                    None => approved,
+                }
+            }
             Command::DenyNode(it) => node(&it.node),
             Command::RetryNode(it) if !it.automatic => node(&it.node),
             Command::RemoveNode(it) => node(&it.node),

@@ -11,7 +11,7 @@ use crate::{Digest, Refusal, State, limits, message::msg, size_limit::Effect, st
 
 pub(crate) mod sweep;
 
-/// The idempotency key of a request, which distinguishes a retry from a new request.
+/// A user's request: its caller, and the idempotency key that distinguishes a retry from a new request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Request {
@@ -21,6 +21,8 @@ pub struct Request {
     pub id: String,
     /// The SHA-256 of the request body.
     pub digest: Digest,
+    /// What the caller may act on.
+    pub scope: crate::record::UserScope,
 }
 
 impl Request {

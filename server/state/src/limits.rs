@@ -62,7 +62,7 @@ pub const PENDING_TTL_MS: u64 = 7 * 24 * 3600 * 1000;
 /// the machine may enrol again.
 pub const DENIED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 /// The maximum number of removed or denied machines that are remembered, so that pool tokens do not
-/// admit them again. The oldest are dropped. Each takes about 500 bytes.
+/// admit them again. The cluster with the most loses its oldest. Each takes about 500 bytes.
 pub const REMOVED_NODES_KEPT: usize = 10_000;
 /// The maximum number of past node names kept per cluster, usually 20 bytes each. Once the list
 /// overflows, a machine can join that cluster under its own hostname only with a user's approval.
@@ -88,6 +88,8 @@ pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
 /// The maximum number of events about the misuse of one token. Further misuses are only counted, so
 /// that an attacker cannot push other events out of the event history.
 pub const MISUSE_EVENTS_MAX: u32 = 16;
+/// The maximum number of events per hour about the reboots of one node, which reports them itself.
+pub const REBOOT_EVENTS_MAX: usize = 12;
 /// The maximum number of events that are kept, about 300 bytes each. The oldest are dropped.
 pub const EVENTS_MAX: usize = 10_000;
 /// The number of audit records kept in the state, about 300 bytes each. Servers write them to disk

@@ -199,10 +199,11 @@ impl State {
         reply
     }
 
-    /// Executes a command: checks its version and the state size, applies it, and writes the audit
+    /// Executes a command: checks its version, the caller's scope and the state size, applies it, and writes the audit
     /// record if it changed anything.
     fn execute(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
         self.check_version(&command)?;
+        request.map_or(Ok(()), |request| self.check_scope(&request.scope, &command))?;
         self.check_size_limit(&command, context)?;
         let (bytes, action) = (crate::size_limit::bytes_of(&command), Action::for_command(self, request, &command));
         let made = crate::users::grants::created_by_command(request, &command);

@@ -4,3 +4,4 @@ pub(crate) mod commands;
 pub mod grants;
 pub(crate) mod messages;
 pub mod record;
+mod scope;

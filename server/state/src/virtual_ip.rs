@@ -1,5 +1,5 @@
 //! Derives the keepalived configuration of each control plane from the agents' reports, and the
-//! health of a cluster's virtual IP. Nothing but those reports is stored.
+//! health of a cluster's virtual IP. A report never gives another node an address.
 //!
 //! A node takes part in 3 steps: it reports its address in the virtual IP's subnet, all other
 //! control planes add that address to their peers, and only then may it start keepalived.
@@ -83,6 +83,19 @@ impl State {
     /// Returns the addresses that the cluster's control planes must hold: those of its spec and of
     /// an unfinished rollout, and any former one to which its endpoint still resolves.
     fn active_virtual_ips(&self, cluster: &Cluster) -> BTreeSet<IpAddr> {
+        let former = self.reported_virtual_ips(cluster).filter(|address| cluster.former_virtual_ips.contains(address));
+        former.chain(cluster.virtual_ips()).collect()
+    }
+
+    /// Returns the addresses to keep as the cluster's former virtual IPs when its spec changes.
+    pub(crate) fn virtual_ips_to_remember(&self, cluster: &Cluster) -> BTreeSet<IpAddr> {
+        let reported = self.control_planes(&cluster.id).flat_map(statuses).map(|status| status.address);
+        reported.filter(|address| cluster.former_virtual_ips.contains(address)).chain(cluster.virtual_ips()).collect()
+    }
+
+    /// Returns the addresses that the cluster's control planes report to be in use, except those that
+    /// another cluster is configured with. The reports are untrusted.
+    fn reported_virtual_ips(&self, cluster: &Cluster) -> impl Iterator<Item = IpAddr> + use<> {
         let connected = self.control_planes(&cluster.id).filter(|node| node.attached.is_some());
         // A node that a rollout has skipped still connects to the former address.
         let is_named = |address: IpAddr| {
@@ -90,12 +103,15 @@ impl State {
             endpoints.any(|it| it.parse::<std::net::SocketAddr>().is_ok_and(|it| it.ip() == address))
         };
         let in_use = connected.flat_map(statuses).filter(|status| status.is_endpoint || is_named(status.address));
-        // Every control plane must report the address, so that one node cannot add an address.
+        // One node must not keep an address that the others have given up.
         let is_known = |address: &IpAddr| {
             let mut reporting = self.control_planes(&cluster.id).filter(|node| statuses(node).next().is_some());
             reporting.all(|node| node.attached.is_none() || status(node, *address).is_some())
         };
-        in_use.map(|status| status.address).filter(is_known).chain(cluster.virtual_ips()).collect()
+        let own = cluster.virtual_ips();
+        let is_free = |address: &IpAddr| self.clusters.values().all(|other| !other.virtual_ips().contains(address));
+        let addresses: BTreeSet<IpAddr> = in_use.map(|status| status.address).filter(|it| !own.contains(it)).collect();
+        addresses.into_iter().filter(is_known).filter(is_free).collect::<Vec<_>>().into_iter()
     }
 
     /// Returns the keepalived configuration of `node`: one instance per virtual IP. It is empty for
@@ -111,7 +127,11 @@ impl State {
         let stopped = self.control_planes(&cluster.id).filter(has_stopped).flat_map(|it| &it.facts.addresses);
         let stopped: Vec<IpAddr> = stopped.filter_map(|address| address.parse().ok()).collect();
         let for_address = |address| Instance { stopped_peers: stopped.clone(), ..instance(&candidates, node, address) };
-        self.active_virtual_ips(cluster).into_iter().map(for_address).collect()
+        let mut addresses = self.active_virtual_ips(cluster);
+        // A fleet that was restored from a backup has no record of a newer address. A node keeps such an
+        // address, but no other node is given it.
+        addresses.extend(self.reported_virtual_ips(cluster).filter(|address| status(node, *address).is_some()));
+        addresses.into_iter().map(for_address).collect()
     }
 
     /// Returns what a control plane of `cluster` must verify before it may hold `address`.
@@ -189,13 +209,16 @@ impl State {
         }
     }
 
-    /// Fails if the virtual IP of `spec` belongs to a node or to another cluster.
+    /// Fails if the virtual IP of `spec` is new, and belongs to a node or to another cluster.
     pub(crate) fn check_virtual_ip_is_free(&self, spec: &ClusterSpec) -> Result<(), Refusal> {
         let Some(address) = spec.virtual_ip() else { return Ok(()) };
+        // Otherwise a report from another cluster could block every change of this one.
+        if self.cluster_named(&spec.name).is_some_and(|own| own.spec.virtual_ip() == Some(address)) {
+            return Ok(());
+        }
         // The machine may be off, so that the control planes' ARP check does not find it.
-        let is_new = self.cluster_named(&spec.name).is_none_or(|own| own.spec.virtual_ip() != Some(address));
         let has_address = |node: &&Node| node.facts.addresses.iter().any(|own| own.parse() == Ok(address));
-        if let Some(node) = self.nodes.values().filter(|node| is_new && node.placement().is_some()).find(has_address) {
+        if let Some(node) = self.nodes.values().filter(|node| node.placement().is_some()).find(has_address) {
             return Err(Refusal::invalid(FIELD, msg::virtual_ip_of_node(&node.label())));
         }
         let mut others = self.clusters.values().filter(|other| other.spec.name != spec.name);

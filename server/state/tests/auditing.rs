@@ -11,7 +11,15 @@ use crate::world::{self, World, digest, enrol, facts};
 
 fn by_ann(id: &str, command: impl Into<muster_state::Command>) -> CommandEnvelope {
     let caller = "spiffe://muster/fleet/user/ann".to_owned();
-    CommandEnvelope { request: Some(Request { caller, id: id.into(), digest: digest(1) }), command: command.into() }
+    CommandEnvelope {
+        request: Some(Request {
+            caller,
+            id: id.into(),
+            digest: digest(1),
+            scope: muster_state::record::UserScope::Fleet,
+        }),
+        command: command.into(),
+    }
 }
 
 fn latest(world: &World) -> (u64, String) {
@@ -102,4 +110,19 @@ fn unapproved_machines_add_no_audit_records() {
     let (count, words) = latest(&world);
     assert_eq!(count, before.0 + 2, "the token, and its use");
     assert!(words.starts_with("a machine at 192.0.2.7 with key sha256:01"), "{words}");
+}
+
+#[test]
+fn filler_fields_neither_hide_a_new_package_repository_nor_inflate_the_audit_record() {
+    let mut world = World::new();
+    let mut spec = world::spec("c1");
+    let filler = (0..64).map(|number| (format!("{number}{}", "k".repeat(170)), "a".repeat(200)));
+    spec.kubeadm.cluster = filler.collect();
+    let repository = serde_json::json!({ "url": "https://packages.example.org/deb" });
+    spec.kubernetes.package_repository = Some(serde_json::from_value(repository).unwrap());
+    world.done(muster_state::command::UpdateCluster::new("c1".into(), 1, spec));
+    let words = latest(&world).1;
+    assert!(words.contains("cluster c1: spec.kubernetes.packageRepository.url: (none) → https://"), "{words}");
+    assert!(words.contains(" more in the spec with digest sha256:"), "{words}");
+    assert!(world.state.audit.latest.back().unwrap().line().len() < 2_560);
 }

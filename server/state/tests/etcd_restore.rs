@@ -127,6 +127,33 @@ fn control_plane_whose_etcd_member_responds_cannot_be_confirmed_as_powered_off()
 }
 
 #[test]
+fn claiming_the_id_of_a_lost_control_plane_is_a_sign_of_life_only_from_its_address() {
+    let mut world = with_snapshot();
+    let facts = muster_state::facts::Facts { addresses: vec!["192.0.2.13".into()], ..world::facts(3) };
+    world.done(RecordHello { stream: Some(STREAM), ..world::hello(&id(3), facts) });
+    disconnect(&mut world, &id(3));
+    for (machine, from, is_sign) in [(20, "192.0.2.99", false), (21, "192.0.2.13", true)] {
+        let mut enrol = world::enrol(machine, None);
+        (enrol.facts.was_node, enrol.from) = (id(3).to_string(), from.into());
+        world.done(enrol);
+        let sign = world.state.sign_of_life(cluster(&world), &world::name("cp3"));
+        assert_eq!(sign.is_some_and(|sign| sign.to_string().contains("enrolled again")), is_sign, "{from}");
+    }
+}
+
+#[test]
+fn snapshot_with_an_implausible_revision_does_not_affect_the_restore_of_an_earlier_one() {
+    let mut world = with_snapshot();
+    let kept = &mut world.state.clusters.get_mut(&c1()).unwrap().snapshots.kept;
+    let mut forged = kept[0].clone();
+    (forged.number, forged.content.revision) = (2, i64::MAX.cast_unsigned());
+    kept.push(forged);
+    assert!(refusal(&mut world, RestoreCluster { snapshot: 2, ..restore(&[]) }).contains("implausible revision"));
+    world.done(restore(&[]));
+    assert!(record(&world).target.revision < 1 << 53);
+}
+
+#[test]
 fn only_the_restore_target_may_download_the_snapshot_and_only_while_its_job_is_open() {
     let mut world = with_snapshot();
     world.done(restore(&[]));

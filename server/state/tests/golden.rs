@@ -111,7 +111,11 @@ fn encoding_of_csr_with_delayed_approval_matches_golden_file() {
 
 #[test]
 fn encoding_of_past_node_names_matches_golden_file() {
-    let past = muster_state::record::PastNames { names: [crate::world::name("a1")].into(), incomplete: true };
+    let past = muster_state::record::PastNames {
+        names: [crate::world::name("a1")].into(),
+        incomplete: true,
+        revoked: [(crate::world::name("w1"), 1)].into(),
+    };
     assert_golden("record/PastNames", &past);
 }
 

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Returns the renewal CSR that the kubelet of node `user` submits for node `subject`.
-fn claim(user: &str, subject: &str) -> CsrClaim {
+pub(crate) fn claim(user: &str, subject: &str) -> CsrClaim {
     CsrClaim {
         signer: CLIENT_SIGNER.into(),
         user: format!("system:node:{user}"),

@@ -66,11 +66,12 @@ fn envelope(state: &State, choice: Choice) -> CommandEnvelope {
         caller: format!("spiffe://fleet/user/{}", id % 2),
         id: format!("request-{id}"),
         digest: world::digest(choice.picks[2] % 2),
+        scope: muster_state::record::UserScope::Fleet,
     });
     CommandEnvelope { request, command }
 }
 
-fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
+pub(crate) fn command(state: &State, what: u8, picks: [u8; 3]) -> Command {
     match what {
         // Half of all choices make normal progress; otherwise no history would get far.
         0..24 | 54.. => pick(driver::next(state), picks[0]).unwrap_or_else(|| Sweep {}.into()),

@@ -9,7 +9,12 @@ use muster_state::{
 use crate::world::{self, DAY_MS, World, digest};
 
 fn request(id: &str, body: u8) -> Request {
-    Request { caller: "spiffe://fleet/user/anna".into(), id: id.into(), digest: digest(body) }
+    Request {
+        caller: "spiffe://fleet/user/anna".into(),
+        id: id.into(),
+        digest: digest(body),
+        scope: muster_state::record::UserScope::Fleet,
+    }
 }
 
 fn create(id: &str, body: u8, cluster: &str) -> CommandEnvelope {

@@ -22,6 +22,7 @@ mod golden;
 mod hardware;
 mod importing;
 mod install;
+mod isolation;
 mod jobs;
 mod join_commands;
 mod join_windows;

@@ -101,7 +101,10 @@ fn removing_a_server_revokes_its_local_admin_user_unless_no_other_admin_exists()
 fn by(world: &mut World, user: &str, command: impl Into<Command>) {
     let (caller, id) = (format!("spiffe://f/user/{user}"), world.state.last_event.to_string());
     world
-        .command(CommandEnvelope { request: Some(Request { caller, id, digest: digest(0) }), command: command.into() })
+        .command(CommandEnvelope {
+            request: Some(Request { caller, id, digest: digest(0), scope: muster_state::record::UserScope::Fleet }),
+            command: command.into(),
+        })
         .reply
         .unwrap();
 }

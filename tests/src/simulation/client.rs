@@ -200,6 +200,7 @@ impl Client {
             caller: format!("spiffe://fleet/user/{}", self.number),
             id: format!("{}-{}", self.number, self.requests),
             digest: Digest([0; 32]),
+            scope: muster_state::record::UserScope::Fleet,
         }
     }
 }

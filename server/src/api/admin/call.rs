@@ -1,6 +1,9 @@
 //! Helpers shared by all admin RPCs: caller identity, role checks and idempotency keys.
 
-use muster_state::{Digest, Request as StateRequest, record::UserRole};
+use muster_state::{
+    Digest, Request as StateRequest,
+    record::{UserRole, UserScope},
+};
 use prost::Message;
 use sha2::{Digest as _, Sha256};
 use tonic::{Request, Status};
@@ -106,23 +109,31 @@ pub(crate) fn read_mutation<T: MutatingRequest>(
     server: &Server,
     request: Request<T>,
 ) -> Result<(StateRequest, T), Status> {
-    let identified = authenticate_mutation(request)?;
+    let scope = super::confine::scope(server, &request)?;
+    let identified = authenticate_mutation(request, scope)?;
     if !server.store.is_voter() {
         return Err(status::operation_status(NotAVoter.into()));
     }
     Ok(identified)
 }
 
-fn authenticate_mutation<T: MutatingRequest>(request: Request<T>) -> Result<(StateRequest, T), Status> {
+fn authenticate_mutation<T: MutatingRequest>(
+    request: Request<T>,
+    scope: UserScope,
+) -> Result<(StateRequest, T), Status> {
     let caller = caller::user(&request)?.spiffe;
     let body = request.into_inner();
-    let request = idempotency_key(caller, &body).map_err(status::operation_status)?;
+    let request = idempotency_key(caller, scope, &body).map_err(status::operation_status)?;
     // Debug level is enough: the result is recorded as an event that names the user.
     tracing::debug!(user = request.caller, request = request.id, call = T::CALL, "received mutating request");
     Ok((request, body))
 }
 
-fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<StateRequest, OperationError> {
+fn idempotency_key<T: MutatingRequest>(
+    caller: String,
+    scope: UserScope,
+    body: &T,
+) -> Result<StateRequest, OperationError> {
     let id = body.request_id();
     if id.is_empty() || id.len() > REQUEST_ID_MAX || id.contains(char::is_control) {
         let problem =
@@ -131,7 +142,7 @@ fn idempotency_key<T: MutatingRequest>(caller: String, body: &T) -> Result<State
     }
     // Zeroized because the body may contain imported keys.
     let encoded = Zeroizing::new(body.encode_to_vec());
-    Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()) })
+    Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()), scope })
 }
 
 /// Applies the per-user rate limit, which keeps users from flooding the audit log. Fails if the
@@ -159,14 +170,16 @@ mod tests {
     #[test]
     fn invalid_request_id_is_rejected() {
         for bad in ["", "a\nb", &"x".repeat(REQUEST_ID_MAX + 1)] {
-            let error = idempotency_key("o".into(), &mk_body(bad, "")).unwrap_err();
+            let error = idempotency_key("o".into(), UserScope::Fleet, &mk_body(bad, "")).unwrap_err();
             assert!(error.to_string().starts_with("request_id: is required"), "{error}");
         }
     }
 
     #[test]
     fn request_digest_depends_only_on_body() {
-        let digest = |id: &str, reason: &str| idempotency_key("o".into(), &mk_body(id, reason)).unwrap().digest;
+        let digest = |id: &str, reason: &str| {
+            idempotency_key("o".into(), UserScope::Fleet, &mk_body(id, reason)).unwrap().digest
+        };
         assert_eq!(digest("r", "x"), digest("r", "x"));
         assert_ne!(digest("r", "x"), digest("r", "y"));
         assert_ne!(digest("r", "x"), digest("s", "x"));
@@ -175,7 +188,7 @@ mod tests {
     #[test]
     fn caller_without_user_certificate_is_unauthenticated() {
         assert_eq!(read_request(Request::new(())).unwrap_err().code(), tonic::Code::Unauthenticated);
-        let refused = authenticate_mutation(Request::new(mk_body("r", ""))).unwrap_err();
+        let refused = authenticate_mutation(Request::new(mk_body("r", "")), UserScope::Fleet).unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unauthenticated);
     }
 }

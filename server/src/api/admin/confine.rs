@@ -2,17 +2,17 @@
 //!
 //! Each name in such a request is resolved within those clusters and replaced with its ID, before the
 //! handler sees it. Whatever is outside them is reported as not found. Handlers that list resources
-//! also filter by [`scope`].
+//! also filter by [`scope`]. The state machine checks the scope again for each record that a command
+//! changes.
 
 use muster_proto::admin::v1::*;
-use muster_state::{ClusterId, JobId, NodeId, Refusal, State, TokenId, record::UserScope};
+use muster_state::{ClusterId, JobId, NodeId, State, TokenId, record::UserScope};
 use tonic::{Request, Status};
 
 use super::resolve;
 use crate::{
     api::{caller, status::operation_status},
     context::{OperationError, Server},
-    store::ProposeError,
 };
 
 type Outcome = Result<(), OperationError>;
@@ -51,8 +51,8 @@ fn not_found(kind: &str, text: &str) -> OperationError {
 impl Within<'_> {
     /// Resolves a cluster. Empty text selects the user's only cluster.
     fn cluster(&self, text: &mut String) -> Outcome {
-        let found = match (text.is_empty(), self.scope.0.len()) {
-            (true, 1) => self.scope.0.first(),
+        let found = match (text.is_empty(), self.scope.clusters().count()) {
+            (true, 0 | 1) => self.scope.clusters().next(),
             (true, _) => return Err(OperationError::invalid("cluster", "is required: there are several clusters")),
             (false, _) => resolve::find_cluster(self.state, "cluster", text).ok().flatten().map(|it| &it.id),
         };
@@ -84,39 +84,9 @@ impl Within<'_> {
         all.iter_mut().try_for_each(|text| self.node(text))
     }
 
-    /// Resolves a machine that is to be approved with the facts of `revision`. An approval clears the removal
-    /// records with the machine's hardware identifiers, and `may_replace` the nodes with them. The machine
-    /// reports those itself, so they must not reach into another cluster.
-    fn candidate(&self, text: &mut String, revision: u64, may_replace: bool) -> Outcome {
-        self.node(text)?;
-        let (state, scope) = (self.state, self.scope);
-        let machine = state.nodes.get(&NodeId::from(text.as_str())).filter(|it| it.placement().is_none());
-        let Some(machine) = machine else { return Ok(()) };
-        // The command would accept facts that arrive after this check.
-        if revision > machine.facts_revision {
-            return Err(OperationError::invalid(
-                "facts_revision",
-                "is newer than the machine's; read the machine again",
-            ));
-        }
-        let mut replaced = state.nodes_with_hardware_of(machine).filter(|_| may_replace);
-        let mut removed = state.find_removed(&machine.identity.key, &machine.facts).map(|(_, record)| record);
-        if replaced.all(|node| scope.includes_node(state, node))
-            && removed.all(|it| {
-                it.keys.contains(&machine.identity.key) || scope.includes(it.name.as_ref().map(|name| &name.0))
-            })
-        {
-            return Ok(());
-        }
-        let why = "the machine has the hardware identifiers of a node outside your clusters";
-        Err(ProposeError::Refused(Refusal::NeedsAdministrator(why.into())).into())
-    }
-
     fn token(&self, text: &str) -> Outcome {
-        let (state, id) = (self.state, TokenId(text.to_owned()));
-        let bootstrap = state.bootstrap_tokens.get(&id).map(|token| &token.cluster);
-        let cluster = state.enrolment_tokens.get(&id).map(|token| &token.cluster).or(bootstrap);
-        self.scope.includes(cluster).then_some(()).ok_or_else(|| not_found("token", text))
+        let is_own = self.scope.includes_token(self.state, &TokenId(text.to_owned()));
+        is_own.then_some(()).ok_or_else(|| not_found("token", text))
     }
 
     fn job(&self, text: &str) -> Outcome {
@@ -191,15 +161,13 @@ impl Confine for ApplyClusterRequest {
 impl Confine for RestoreClusterRequest {
     fn confine(&mut self, within: &Within<'_>) -> Outcome {
         within.cluster(&mut self.cluster)?;
-        self.machines
-            .iter_mut()
-            .try_for_each(|machine| within.candidate(&mut machine.node, machine.facts_revision, true))
+        self.machines.iter_mut().try_for_each(|machine| within.node(&mut machine.node))
     }
 }
 
 impl Confine for ApproveNodeRequest {
     fn confine(&mut self, within: &Within<'_>) -> Outcome {
-        within.candidate(&mut self.node, self.facts_revision, !self.alongside)?;
+        within.node(&mut self.node)?;
         // The default is otherwise the suggested cluster, which a selector can determine.
         if self.cluster.is_empty() {
             let machine = within.state.nodes.get(&NodeId::from(self.node.as_str()));
@@ -215,7 +183,7 @@ impl Confine for RemoveNodesRequest {
         within.nodes(&mut self.powered_off)?;
         self.replacement.iter_mut().try_for_each(|machine| {
             within.cluster_filter(&mut machine.cluster)?;
-            within.candidate(&mut machine.node, machine.facts_revision, true)
+            within.node(&mut machine.node)
         })
     }
 }

@@ -66,8 +66,6 @@ pub(crate) struct ApplyClusterParams {
     /// Whether this is the dry run of a user who may not apply the spec. It then reveals nothing about
     /// sealed content, and makes no machine do anything.
     pub(crate) is_preview: bool,
-    /// The clusters that the caller may apply.
-    pub(crate) scope: muster_state::record::UserScope,
     /// The [`resource_version`] that the cluster must have. Empty accepts any.
     pub(crate) resource_version: String,
     /// Whether to apply the spec even if doing so would restart components, evict Pods or
@@ -94,7 +92,7 @@ pub(crate) async fn run(
     let spec = &mut params.spec;
     let known = server.store.read(|state| state.cluster_named(&spec.name).cloned().map(Box::new));
     // The caller's cluster may have been deleted since the request was authorised.
-    if !params.scope.includes(known.as_ref().map(|cluster| &cluster.id)) {
+    if !request.scope.includes(known.as_ref().map(|cluster| &cluster.id)) {
         return Err(OperationError::NotFound(format!("cluster {} no longer exists", spec.name)));
     }
     check_resource_version(server, &request, known.as_deref(), &params.resource_version)?;

@@ -108,7 +108,12 @@ async fn import(
     let test_server = TestServer::start(UrlSettings::default()).await;
     let files = pki.map(mk_files).unwrap_or_default();
     let import = Import { spec: bare(), files, kubeconfig: Some(kubeconfig), found: Some(found.into()) };
-    let request = Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
+    let request = Request {
+        caller: "ann".into(),
+        id: "r1".into(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     match run(&test_server.server, request, import).await {
         Ok((id, _)) => Ok((test_server, id)),
         Err(error) => {
@@ -166,7 +171,12 @@ async fn imported_cluster_accepts_new_control_planes_only_if_it_has_a_control_pl
 async fn replacement_kubeconfig_is_rejected_if_it_belongs_to_another_cluster() {
     let pki = mk_pki();
     let (test_server, id) = import(None, mk_kubeconfig(&pki, "old"), mk_found("192.0.2.11:6443")).await.unwrap();
-    let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
+    let request = |id: &str| Request {
+        caller: "ann".into(),
+        id: id.into(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let other = mk_kubeconfig(&mk_pki(), "new");
     let refused = set_credentials::run(&test_server.server, request("r2"), &id, &other).await.unwrap_err();
     assert!(refused.to_string().contains("another cluster"), "{refused}");
@@ -189,7 +199,12 @@ async fn applying_a_spec_to_an_imported_cluster_keeps_the_imported_values_of_omi
         spec.pools[0].count = 7;
         spec
     };
-    let request = |id: &str| Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
+    let request = |id: &str| Request {
+        caller: "ann".into(),
+        id: id.into(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let params = |spec| ApplyClusterParams { spec, ..ApplyClusterParams::default() };
     apply::run(&test_server.server, request("r2"), params(spec())).await.unwrap();
     let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());

@@ -93,7 +93,12 @@ async fn enrol(server: &Server, proof: SignedJoinRequest) -> Result<Enrolled, Si
 async fn fleet_with_a_token() -> TestServer {
     let test_server = TestServer::start(UrlSettings::default()).await;
     let server = &test_server.server;
-    let request = Request { caller: "a test".into(), id: "1".into(), digest: Digest([0; 32]) };
+    let request = Request {
+        caller: "a test".into(),
+        id: "1".into(),
+        digest: Digest([0; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let cluster = create::run(server, request, mk_spec(), Default::default(), PkiSource::Generated).await.unwrap();
     let create = CreateEnrolmentToken {
         id: "abcd1234".into(),

@@ -75,7 +75,12 @@ mod tests {
             found: Some(ClusterConfiguration::parse(&configuration).unwrap().into()),
         };
         let test_server = TestServer::start(UrlSettings::default()).await;
-        let request = Request { caller: "ann".into(), id: "r1".into(), digest: Digest([1; 32]) };
+        let request = Request {
+            caller: "ann".into(),
+            id: "r1".into(),
+            digest: Digest([1; 32]),
+            scope: muster_state::record::UserScope::Fleet,
+        };
         let (id, _) = import::run(&test_server.server, request, import).await.unwrap();
         let cluster = test_server.server.store.read(|state| state.clusters[&id].clone());
         assert!(cluster.spec.has_external_etcd());

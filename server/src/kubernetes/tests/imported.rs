@@ -123,14 +123,22 @@ async fn api_connection_recovers_after_expired_credentials_are_replaced() {
     let fake_api = FakeApiServer::start(&pki).await;
     let world = World::imported(&pki, &mk_kubeconfig(&pki, fake_api.port, token("expired")), "").await;
     world.until_condition(LinkCondition::Unauthorized).await;
-    let request =
-        muster_state::Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
+    let request = muster_state::Request {
+        caller: "ann".into(),
+        id: "r1".into(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let better = mk_kubeconfig(&pki, fake_api.port, certified(&pki, ADMINS));
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &better).await.unwrap();
     world.until_condition(LinkCondition::Connected).await;
     let calls = fake_api.calls().len();
-    let request =
-        muster_state::Request { caller: "ann".into(), id: "r2".into(), digest: muster_state::Digest([2; 32]) };
+    let request = muster_state::Request {
+        caller: "ann".into(),
+        id: "r2".into(),
+        digest: muster_state::Digest([2; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let other = mk_kubeconfig(&pki, fake_api.port, token(TOKEN));
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &other).await.unwrap();
     // A connected link also switches to the new credentials and starts a new watch.

@@ -70,7 +70,12 @@ spec:
 /// Stores manifests, waits until the link has tried to apply them, and returns the outcome.
 async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
     let checked = manifests::check(vec![("cni.yaml".into(), text.to_owned().into())]).await.unwrap();
-    let request = Request { caller: "ann".into(), id: id.into(), digest: muster_state::Digest([1; 32]) };
+    let request = Request {
+        caller: "ann".into(),
+        id: id.into(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     checked.store(&world.server, request, &CLUSTER.into()).await.unwrap();
     let outcome =
         || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].manifests().unwrap().outcome.clone());
@@ -144,7 +149,12 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let refused = lab.kubectl(Some(&account), &["create", "-f", "-"], &climbs).unwrap_err();
     assert!(refused.contains("no other Secret"), "{refused}");
     let other = Kubeconfig { login: KubeconfigCredentials::Token(account.into()), ..kubeconfig };
-    let request = Request { caller: "ann".into(), id: "r1".into(), digest: muster_state::Digest([1; 32]) };
+    let request = Request {
+        caller: "ann".into(),
+        id: "r1".into(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     set_credentials::run(&world.server, request, &ClusterId::from(CLUSTER), &other).await.unwrap();
     world.until_condition(LinkCondition::Forbidden).await;
     let link = world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].link.clone().unwrap());

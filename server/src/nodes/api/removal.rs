@@ -36,7 +36,7 @@ pub(crate) async fn remove(server: &Server, request: Request<RemoveNodesRequest>
         recorded.map_err(propose_status)?;
         command.endpoint_addresses.insert(cluster, addresses);
     }
-    let before: Vec<_> = command.nodes.iter().map(|id| (id.clone(), Filter::default().view(server, id))).collect();
+    let before: Vec<_> = command.nodes.iter().map(|id| (id.clone(), Filter::everything().view(server, id))).collect();
     let mut response = RemoveNodesResponse::default();
     if dry_run {
         let plan = server.store.read(|state| command.plan(state)).map_err(|refusal| propose_status(refusal.into()))?;

@@ -15,7 +15,7 @@ fn matching_ids(state: &State, node: &str, cluster: &str, phase: &str) -> Vec<St
 }
 
 fn ids_for_request(state: &State, list_request: ListNodesRequest) -> Vec<String> {
-    let filter = Filter::of(state, list_request, false).unwrap();
+    let filter = Filter::of(state, list_request, false).unwrap().within(UserScope::Fleet);
     state.nodes.values().filter(|node| filter.matches(state, node)).map(|node| node.id.to_string()).collect()
 }
 
@@ -70,7 +70,7 @@ fn name_filter_falls_back_to_hostnames_if_no_node_has_the_given_name() {
 fn node_name_filter_matches_a_node_that_is_added_after_the_filter_was_created() {
     let mut state = mk_state();
     let list_request = ListNodesRequest { node: "cp-1".into(), ..ListNodesRequest::default() };
-    let filter = Filter::of(&state, list_request, false).unwrap();
+    let filter = Filter::of(&state, list_request, false).unwrap().within(UserScope::Fleet);
     let node = control_plane(&mut state, A, "cp-1");
     assert!(filter.matches(&state, &state.nodes[&node]));
 }

@@ -15,6 +15,7 @@ messages! {
     enrolment_token_of_cluster(id, cluster, name) = "enrolment token {id} of cluster {cluster}{name}";
     token(id) = "token {id}";
     with_key(node, key) = "{node} with key {key}";
+    replacing(node, others) = "{node}, replacing {others}";
     pending_machines(count) = "{count} pending machines";
     unrecorded_certificate(node, key) = "an unrecorded certificate of {node} for key {key}";
     lost_log_position(node) = "a Raft log position that the servers have lost, presented by {node}";
@@ -35,6 +36,7 @@ messages! {
     limited_to(user, clusters) = "{user}, limited to the clusters {clusters}";
     with_changes(cluster, changes) = "{cluster}: {changes}";
     changed_field(path, old, new) = "{path}: {old} → {new}";
+    omitted_changes(count, digest) = "and {count} more in the spec with digest {digest}";
     reordered_field(path) = "{path}: order changed";
     new_file_content(path) = "spec.files[{path}]: new content";
     user(name) = "user {name}";

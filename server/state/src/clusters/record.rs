@@ -133,6 +133,9 @@ pub struct Cluster {
     /// even if it reports that name as its hostname.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub past_names: PastNames,
+    /// The virtual IPs of earlier specs that control planes may still have to hold.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub former_virtual_ips: BTreeSet<std::net::IpAddr>,
     /// The timestamps of the cluster's drift checks.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub drift: crate::record::ClusterDrift,
@@ -206,6 +209,11 @@ pub struct PastNames {
     /// Whether `names` may lack some previously used node names, because it is full or the state
     /// was restored from a backup.
     pub incomplete: bool,
+    /// The names whose kubelet certificates are not renewed unless a node has the name again, each with
+    /// the time of its node's removal in Unix milliseconds. Beyond
+    /// [`PAST_NAMES_MAX`](crate::limits::PAST_NAMES_MAX), the oldest are dropped.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub revoked: BTreeMap<NodeName, u64>,
 }
 
 impl Cluster {

@@ -144,8 +144,9 @@ impl State {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
             deny(msg::csr_node_locked(&name))
-        } else if let Some(removed) = self.removed_as(&cluster.id, name).filter(|_| node.is_none()) {
-            deny(msg::csr_node_removed(&name, &removed.reason))
+        } else if node.is_none() && NodeName::parse(name).is_ok_and(|it| cluster.past_names.revoked.contains_key(&it)) {
+            let removed = self.removed_as(&cluster.id, name);
+            deny(removed.map_or_else(|| msg::csr_name_revoked(&name), |it| msg::csr_node_removed(&name, &it.reason)))
         } else {
             client_request_mismatch(claim, name, &[NODES]).map_or(CsrDecision::Approve, deny)
         };

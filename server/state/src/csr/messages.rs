@@ -31,6 +31,7 @@ messages! {
     csr_name_taken(name, id) = "{name} is the name of node {id}, which joins with a token of its own";
     csr_node_is_ready(name) = "a Node {name} is already in the cluster and Ready";
     csr_node_locked(name) = "node {name} is locked";
+    csr_name_revoked(name) = "node {name} was removed";
     csr_node_removed(name, reason) = "node {name} was removed ({reason})";
     csr_node_unknown(name) = "Muster has no node {name:?} in this cluster";
     csr_token_not_current(token, node) = "bootstrap token {token} is not the current token of node {node}";

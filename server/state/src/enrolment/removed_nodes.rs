@@ -1,7 +1,8 @@
 //! Tracks removed machines by key, hardware and node name, so that they are not admitted again
 //! automatically.
 
-use std::collections::BTreeSet;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::duplicate_hardware::are_two_machines;
 use crate::{
@@ -13,7 +14,7 @@ use crate::{
 };
 
 impl State {
-    /// Records a machine as removed or denied. Drops the oldest record if there are too many.
+    /// Records a machine as removed or denied. Drops an old record if there are too many.
     pub(crate) fn remember_removed(&mut self, node: &Node, reason: &Message) {
         let Facts { uuid, serial, product, macs, .. } = &node.facts;
         let [uuid, serial, product] = [uuid, serial, product].map(Clone::clone);
@@ -25,17 +26,28 @@ impl State {
             reason: reason.clip_to(limits::CLAIM_MAX),
             keys: identity.previous.iter().copied().chain(next).chain([identity.key]).collect(),
             hardware: Facts { uuid, serial, product, macs: macs.clone(), ..Facts::default() },
+            cluster: self.owner_of(node).cloned(),
             name: node.placement().map(|place| (place.cluster.clone(), place.name.clone())),
             superseded: false,
             record: None,
         };
-        removed.name.iter().for_each(|(cluster, name)| self.remember_name(cluster, name));
+        removed.name.iter().for_each(|(cluster, name)| self.revoke_name(cluster, name));
         self.index.add_removed(&node.id, &removed);
         self.removed_nodes.insert(node.id.clone(), removed.clone());
         self.touch_waiting_like(&removed);
         if self.removed_nodes.len() > limits::REMOVED_NODES_KEPT {
-            let oldest = self.removed_nodes.iter().min_by_key(|(id, removed)| (removed.removed_ms, *id));
-            oldest.map(|(id, _)| id.clone()).iter().for_each(|id| self.forget_removed(id));
+            record_to_evict(self.removed_nodes.iter()).iter().for_each(|id| self.forget_removed(id));
+        }
+    }
+
+    /// Stops the renewal of kubelet certificates for a node name, until the name is assigned again.
+    fn revoke_name(&mut self, cluster: &ClusterId, name: &NodeName) {
+        self.remember_name(cluster, name);
+        let Some(revoked) = self.clusters.get_mut(cluster).map(|it| &mut it.past_names.revoked) else { return };
+        revoked.insert(name.clone(), self.now_ms);
+        if revoked.len() > limits::PAST_NAMES_MAX {
+            let oldest = revoked.iter().min_by_key(|(_, at_ms)| **at_ms).map(|(name, _)| name.clone());
+            oldest.and_then(|name| revoked.remove(&name));
         }
     }
 
@@ -88,9 +100,9 @@ impl State {
             node.maintenance.asked = None;
             node.hold(msg::removal_cancelled(), self.now_ms);
         }
-        let kept: Vec<_> = self.removed_nodes.values_mut().filter(|removed| removed.record.is_some()).collect();
-        if kept.len() >= limits::UNDOABLE_REMOVALS_MAX
-            && let Some(oldest) = kept.into_iter().min_by_key(|removed| removed.removed_ms)
+        let kept = self.removed_nodes.iter().filter(|(_, removed)| removed.record.is_some());
+        if kept.clone().count() >= limits::UNDOABLE_REMOVALS_MAX
+            && let Some(oldest) = record_to_evict(kept).and_then(|id| self.removed_nodes.get_mut(&id))
         {
             oldest.record = None;
         }
@@ -122,11 +134,12 @@ impl State {
             && !others.filter_map(|id| self.nodes.get(id)).any(runs_api)
     }
 
-    /// Clears the removal record of a machine that a user has explicitly admitted again.
-    pub(crate) fn readmit(&mut self, key: &Digest, facts: &Facts) {
-        // A removal that can be undone is cleared only for the node's own key, not for matching
-        // hardware identifiers alone.
-        let is_it = |removed: &RemovedNode| removed.record.is_none() || removed.keys.contains(key);
+    /// Clears the removal record of a machine that a user has explicitly admitted again, into `cluster`.
+    pub(crate) fn readmit(&mut self, cluster: &ClusterId, key: &Digest, facts: &Facts) {
+        // A machine can claim any hardware identifiers. Only the node's own key clears a removal that
+        // can be undone, or one in another cluster.
+        let is_foreign = |it: &RemovedNode| it.cluster.as_ref().is_some_and(|of| of != cluster);
+        let is_it = |it: &RemovedNode| it.keys.contains(key) || (it.record.is_none() && !is_foreign(it));
         let found = self.find_removed(key, facts).filter(|(_, removed)| is_it(removed));
         let found: Vec<NodeId> = found.map(|(id, _)| id.clone()).collect();
         found.iter().for_each(|id| self.forget_removed(id));
@@ -143,8 +156,18 @@ impl State {
     /// a removed machine.
     pub(crate) fn give_name(&mut self, cluster: &ClusterId, name: &NodeName) {
         self.remember_name(cluster, name);
+        self.clusters.get_mut(cluster).and_then(|cluster| cluster.past_names.revoked.remove(name));
         for removed in self.removed_nodes.values_mut() {
             removed.name.take_if(|held| held.0 == *cluster && held.1 == *name);
         }
     }
+}
+
+/// Returns the oldest record of the cluster that has the most, so that one cluster's removals do not
+/// evict those of another.
+fn record_to_evict<'a>(records: impl Iterator<Item = (&'a NodeId, &'a RemovedNode)> + Clone) -> Option<NodeId> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    records.clone().for_each(|(_, removed)| *counts.entry(&removed.cluster).or_default() += 1);
+    let rank = |(id, it): &(&'a NodeId, &'a RemovedNode)| (Reverse(counts.get(&it.cluster)), it.removed_ms, *id);
+    records.min_by_key(rank).map(|(id, _)| id.clone())
 }

@@ -24,6 +24,9 @@ const REVISIONS_PER_MS: u64 = 100;
 /// The minimum distance between the revisions of the kept snapshots and of the restored etcd, in
 /// case an earlier manual restore skipped more revisions.
 const REVISION_MARGIN: u64 = 1_000_000_000;
+/// How far the revision that a snapshot claims may be above that of the last restore. A control plane
+/// can claim any revision, and etcd's are signed 64-bit numbers.
+const REVISION_CLAIM_MAX: u64 = 1 << 53;
 
 /// Starts to restore a cluster from one of its etcd snapshots, replacing any other running restore.
 /// If the same restore is already running, only adds the confirmations and retries a failed step.
@@ -126,6 +129,9 @@ impl RestoreCluster {
         let snapshot = cluster.snapshots.kept.iter().find(|snapshot| snapshot.number == self.snapshot);
         let snapshot = snapshot.filter(|snapshot| state.holders(snapshot).next().is_some());
         let snapshot = snapshot.ok_or_else(|| Refusal::not_found("snapshot", self.snapshot))?;
+        if !is_plausible(cluster, snapshot) {
+            return Err(Refusal::Etcd(msg::implausible_revision(&self.snapshot, &snapshot.content.revision)));
+        }
         // The workers and the snapshot's ConfigMaps would name different endpoints.
         let endpoint = cluster.snapshot_generation(snapshot).map(|generation| &generation.settings.endpoint);
         if let Some(endpoint) = endpoint.filter(|it| **it != cluster.configuration.published.settings.endpoint) {
@@ -233,7 +239,8 @@ impl RestoreCluster {
     fn begin(&self, state: &mut State, cluster: &Cluster, node: NodeId) -> Restore {
         let last = cluster.restore.as_ref();
         let id = state.now_ms.max(last.map_or(0, |last| last.target.id + 1));
-        let seen = cluster.snapshots.kept.iter().map(|it| it.content.revision).chain(last.map(|it| it.target.revision));
+        let plausible = cluster.snapshots.kept.iter().filter(|it| is_plausible(cluster, it));
+        let seen = plausible.map(|it| it.content.revision).chain(last.map(|it| it.target.revision));
         let revision = seen.max().unwrap_or_default().saturating_add(REVISION_MARGIN);
         let revision = revision.max(id.saturating_mul(REVISIONS_PER_MS));
         let mut stopping = last.map(|last| last.stopping.clone()).unwrap_or_default();
@@ -258,6 +265,20 @@ impl RestoreCluster {
             holds_joins: false,
         }
     }
+}
+
+fn is_plausible(cluster: &Cluster, snapshot: &Snapshot) -> bool {
+    let last = cluster.restore.as_ref().map_or(0, |last| last.target.revision);
+    snapshot.content.revision.saturating_sub(last) <= REVISION_CLAIM_MAX
+}
+
+/// Checks whether a pending machine is the agent of `node`. Anyone can claim a node ID, so the machine
+/// must also have one of the node's keys or, because keys rotate after a backup, its address.
+fn is_agent_of(node: &Node, machine: &Node) -> bool {
+    let Some(from) = machine.pending_from().filter(|_| machine.facts.was_node == node.id.as_str()) else {
+        return false;
+    };
+    node.identity.previous.contains(&machine.identity.key) || node.facts.addresses.iter().any(|own| own == from)
 }
 
 /// Checks whether the cluster's endpoint is one of the node's own addresses.
@@ -316,8 +337,7 @@ impl State {
         let node = self.node_named(&cluster.id, name);
         let members = cluster.etcd.iter().filter(|view| view.is_current()).flat_map(|view| &view.members);
         let version = cluster.health.api_server_versions.get(name.as_str()).filter(|_| cluster.is_connected());
-        let is_same_agent =
-            |it: &&Node| it.pending_from().is_some() && node.is_some_and(|node| it.facts.was_node == node.id.as_str());
+        let is_same_agent = |it: &&Node| node.is_some_and(|node| is_agent_of(node, it));
         if node.is_some_and(|node| node.attached.is_some()) {
             Some(msg::its_agent_is_connected())
         } else if let Some(machine) = self.nodes.values().find(is_same_agent) {

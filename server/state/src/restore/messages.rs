@@ -9,6 +9,8 @@ messages! {
          choose a snapshot from after the endpoint changed";
     not_powered_off(name, sign) = "control plane {name} is not powered off: {sign}";
     its_agent_is_connected() = "its agent is connected";
+    implausible_revision(snapshot, revision) =
+        "snapshot {snapshot} claims the implausible revision {revision}; choose an earlier snapshot";
     its_agent_awaits_approval(id) = "its agent has enrolled again; approve it with `muster node approve {id} --replace`";
     its_etcd_member_responds() = "its etcd member responds; start its agent, or power the machine off";
     its_api_server_responds() = "its API server responds; start its agent, or power the machine off";

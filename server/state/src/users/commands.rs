@@ -29,8 +29,7 @@ pub struct AddUser {
     /// The ID of the server whose host's root account is being registered, or `None` for an
     /// ordinary user. The account is named `server-<number>` and replaces any user of that name.
     pub server: Option<u64>,
-    /// The clusters that the role is limited to.
-    #[serde(default, skip_serializing_if = "UserScope::is_fleet")]
+    /// What the role applies to.
     pub scope: UserScope,
     /// When the user's access ends, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,7 +39,7 @@ pub struct AddUser {
 impl AddUser {
     /// Creates the command for an ordinary user of the whole fleet, whose access does not expire.
     pub fn new(name: String, key: Digest, role: UserRole) -> Self {
-        Self { name, key, role, server: None, scope: UserScope::default(), expires_ms: None }
+        Self { name, key, role, server: None, scope: UserScope::Fleet, expires_ms: None }
     }
 
     /// Describes the user for the audit log.

@@ -14,5 +14,7 @@ messages! {
     last_administrator() =
         "revoking it would remove the last administrator; add another one first with `muster user add`";
     user_revoked(name, key) = "user {name} was revoked: key {key} is no longer accepted";
+    outside_scope() = "this concerns the fleet, or a cluster outside your clusters";
+    hardware_outside_scope() = "the machine has the hardware identifiers of a node outside your clusters";
     invalid_user_name(name) = "{}", names::check_user_name(&name.to_string()).err().unwrap_or_default();
 }

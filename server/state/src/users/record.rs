@@ -20,21 +20,44 @@ pub enum UserRole {
     Admin,
 }
 
-/// The clusters that a user's role is limited to. The empty set stands for the whole fleet. A deleted
-/// cluster stays in the set, so its users gain nothing, not even a new cluster of the same name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct UserScope(pub BTreeSet<ClusterId>);
+/// What a user's role applies to. The default grants nothing.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum UserScope {
+    /// The whole fleet.
+    Fleet,
+    /// Only these clusters. A deleted cluster stays in the set, so its users gain nothing, not even a
+    /// new cluster of the same name.
+    Clusters(BTreeSet<ClusterId>),
+}
+
+impl Default for UserScope {
+    fn default() -> Self {
+        Self::Clusters(BTreeSet::new())
+    }
+}
 
 impl UserScope {
     /// Checks whether the scope is the whole fleet.
     pub fn is_fleet(&self) -> bool {
-        self.0.is_empty()
+        *self == Self::Fleet
+    }
+
+    /// Returns the clusters that the scope is limited to. Yields nothing for the whole fleet.
+    pub fn clusters(&self) -> impl Iterator<Item = &ClusterId> {
+        match self {
+            Self::Fleet => None,
+            Self::Clusters(all) => Some(all),
+        }
+        .into_iter()
+        .flatten()
     }
 
     /// Checks whether the scope includes `cluster`. `None` stands for what belongs to no cluster.
     pub fn includes(&self, cluster: Option<&ClusterId>) -> bool {
-        self.is_fleet() || cluster.is_some_and(|id| self.0.contains(id))
+        match self {
+            Self::Fleet => true,
+            Self::Clusters(all) => cluster.is_some_and(|id| all.contains(id)),
+        }
     }
 
     /// Checks whether the scope includes a node or a pending machine.
@@ -42,10 +65,16 @@ impl UserScope {
         self.is_fleet() || self.includes(state.owner_of(node))
     }
 
+    /// Checks whether the scope includes an enrolment token or a bootstrap token.
+    pub fn includes_token(&self, state: &State, id: &TokenId) -> bool {
+        let bootstrap = state.bootstrap_tokens.get(id).map(|token| &token.cluster);
+        self.includes(state.enrolment_tokens.get(id).map(|token| &token.cluster).or(bootstrap))
+    }
+
     /// Returns the names of the clusters, or the ID of one that was deleted.
     pub fn names(&self, state: &State) -> Vec<String> {
         let name = |id| state.clusters.get(id).map_or_else(|| ToString::to_string(id), |it| it.spec.name.clone());
-        self.0.iter().map(name).collect()
+        self.clusters().map(name).collect()
     }
 }
 
@@ -57,8 +86,7 @@ pub struct User {
     pub key: Digest,
     /// The user's role.
     pub role: UserRole,
-    /// The clusters that the role is limited to.
-    #[serde(default, skip_serializing_if = "UserScope::is_fleet")]
+    /// What the role applies to.
     pub scope: UserScope,
     /// When the user's last certificate expires, in Unix milliseconds. `None` if renewals extend it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -107,7 +135,7 @@ pub fn host_user(server: u64) -> String {
 }
 
 impl State {
-    /// Returns the scope of a user whom the caller has authenticated.
+    /// Returns the scope of a user whom the caller has authenticated. An unknown user has no access.
     pub fn scope_of_user(&self, name: &str) -> UserScope {
         self.users.get(name).map(|user| user.scope.clone()).unwrap_or_default()
     }
@@ -124,12 +152,6 @@ impl State {
                 token.used_by.contains(&node.id).then_some(&token.cluster)
             }
         }
-    }
-
-    /// Returns the nodes that an approval of `machine` with `replace` would remove because they have
-    /// its hardware identifiers.
-    pub fn nodes_with_hardware_of(&self, machine: &Node) -> impl Iterator<Item = &Node> {
-        self.hardware_matches(&machine.facts).into_iter().map(|(_, node)| node)
     }
 
     /// Returns the role of the user with this name and key, or `None` if the user is unknown, has

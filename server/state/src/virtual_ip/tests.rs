@@ -129,6 +129,31 @@ fn one_control_plane_cannot_make_the_others_hold_an_address_by_reporting_it() {
 }
 
 #[test]
+fn reported_address_is_not_given_to_a_node_without_one_and_does_not_block_another_cluster() {
+    let mut state = testing::mk_state();
+    let [liar, honest] = [1, 2].map(|number| add(&mut state, number, JobKind::JoinWhole, JobState::Done));
+    let virtual_ips = vec![Status { is_endpoint: true, ..Status::new(VIP.parse().unwrap()) }];
+    state.nodes.get_mut(&liar).unwrap().preflight = Some(Preflight { virtual_ips, ..Preflight::default() });
+    let mut other = Cluster { id: "other".into(), ..cluster(&mk_state()).clone() };
+    other.spec.name = "other".to_owned();
+    assert_eq!((desired(&state, &honest), state.check_virtual_ip_is_free(&other.spec)), (None, Ok(())));
+    // Not even a former address of the cluster comes back once another cluster has it.
+    state.clusters.get_mut(&CLUSTER.into()).unwrap().former_virtual_ips.insert(VIP.parse().unwrap());
+    state.clusters.insert(other.id.clone(), other.clone());
+    assert_eq!([&liar, &honest].map(|id| desired(&state, id)), [None, None]);
+    assert_eq!(state.check_virtual_ip_is_free(&other.spec), Ok(()));
+}
+
+#[test]
+fn new_control_plane_gets_a_former_virtual_ip_that_is_still_the_endpoint() {
+    let (mut state, ..) = mk_pair();
+    let update = crate::command::UpdateCluster::new(CLUSTER.into(), cluster(&state).revision, testing::mk_spec());
+    state.apply_command(testing::NOW_MS, update).unwrap();
+    let third = add(&mut state, 3, JobKind::JoinWhole, JobState::Done);
+    assert_eq!(desired(&state, &third).unwrap().address.to_string(), VIP);
+}
+
+#[test]
 fn two_clusters_cannot_have_the_same_virtual_ip() {
     let state = mk_state();
     let mut spec = cluster(&state).spec.clone();

@@ -88,7 +88,12 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 }
 
 fn clusters_and_tokens() -> Vec<(&'static str, CommandEnvelope)> {
-    let request = Request { caller: "spiffe://fleet/user/anna".into(), id: "r-1".into(), digest: digest(1) };
+    let request = Request {
+        caller: "spiffe://fleet/user/anna".into(),
+        id: "r-1".into(),
+        digest: digest(1),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let imported =
         muster_state::command::CreateCluster { origin: Origin::Imported, first_token: None, ..world::create("c2") };
     let selector = Selector { labels: BTreeMap::from([("rack".into(), "7".into())]), ..Selector::default() };
@@ -387,7 +392,12 @@ pub(crate) fn rich() -> State {
     drift::add_to(&mut world);
     configuration::add_to(&mut world);
     maintenance::add_to(&mut world);
-    let request = Request { caller: "spiffe://fleet/user/anna".into(), id: "r-1".into(), digest: digest(1) };
+    let request = Request {
+        caller: "spiffe://fleet/user/anna".into(),
+        id: "r-1".into(),
+        digest: digest(1),
+        scope: muster_state::record::UserScope::Fleet,
+    };
     let command = CommandEnvelope { request: Some(request), command: Sweep {}.into() };
     world.state.apply(Stamp { now_ms: world.now_ms }, command).reply.expect("swept");
     world.state

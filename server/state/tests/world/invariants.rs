@@ -25,6 +25,7 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
             "{envelope:?} was rejected but changed the state"
         );
     }
+    assert_survives_encoding(&(envelope.clone(), applied.reply.clone()));
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_notifications(&before, state, &applied.changes, &envelope);
     check_locks(&before, state, &envelope);
@@ -35,6 +36,13 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     servers::check_step(&before, state, &applied.changes, &envelope);
     check(state);
     applied
+}
+
+/// Checks that a value is the same after it was stored or sent to another server.
+#[track_caller]
+fn assert_survives_encoding<T: Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T) {
+    let json = serde_json::to_string(value).expect("it is JSON");
+    assert_eq!(&serde_json::from_str::<T>(&json).expect("it decodes"), value);
 }
 
 /// Checks that the state machine stores no sentences of its own, because they could not be reworded

@@ -28,27 +28,31 @@ fn mk_busy(nodes: usize) -> State {
     state
 }
 
+fn everything() -> Filter {
+    Filter { scope: UserScope::Fleet, ..Filter::default() }
+}
+
 #[test]
 fn paging_returns_each_event_once_in_order() {
     let state = mk_busy(400);
     assert!(state.events.len() > PAGE_SIZE, "{}", state.events.len());
     let all: Vec<u64> = (1..=state.last_event).collect();
-    assert_eq!(read(&state, &Filter::default(), 0), all);
-    assert_eq!(read(&state, &Filter::default(), 10), all[10..]);
-    assert!(read(&state, &Filter::default(), state.last_event).is_empty());
-    assert!(read(&state, &Filter::default(), u64::MAX).is_empty());
+    assert_eq!(read(&state, &everything(), 0), all);
+    assert_eq!(read(&state, &everything(), 10), all[10..]);
+    assert!(read(&state, &everything(), state.last_event).is_empty());
+    assert!(read(&state, &everything(), u64::MAX).is_empty());
 }
 
 #[test]
 fn event_page_reports_a_gap_if_some_requested_events_have_been_pruned() {
     let mut state = mk_busy(3);
     let retained = state.events.clone();
-    assert!(!Page::of(&state, &Filter::default(), 0).is_gap);
+    assert!(!Page::of(&state, &everything(), 0).is_gap);
     state.events.drain(..2);
-    assert!(Page::of(&state, &Filter::default(), 0).is_gap);
-    assert!(Page::of(&state, &Filter::default(), 1).is_gap);
-    assert!(!Page::of(&state, &Filter::default(), 2).is_gap);
-    assert!(!Page::of(&state, &Filter::default(), retained.len() as u64).is_gap);
+    assert!(Page::of(&state, &everything(), 0).is_gap);
+    assert!(Page::of(&state, &everything(), 1).is_gap);
+    assert!(!Page::of(&state, &everything(), 2).is_gap);
+    assert!(!Page::of(&state, &everything(), retained.len() as u64).is_gap);
     assert!(retained.len() < EVENTS_MAX);
 }
 
@@ -66,7 +70,7 @@ fn events_are_filtered_by_cluster_node_and_time() {
             server: 0,
             ..Default::default()
         };
-        Filter::of(&state, list_request).unwrap()
+        Filter { scope: UserScope::Fleet, ..Filter::of(&state, list_request).unwrap() }
     };
     let events = |filter: &Filter| Page::of(&state, filter, 0).events;
     for name in ["cp-1", A, "6e0f3a51"] {
@@ -89,7 +93,7 @@ fn events_of_removed_node_are_found_by_id() {
     control_plane(&mut state, A, "cp-1");
     state.nodes.clear();
     let list_request = ListEventsRequest { node: A.into(), ..ListEventsRequest::default() };
-    let page = Page::of(&state, &Filter::of(&state, list_request).unwrap(), 0);
+    let page = Page::of(&state, &Filter { scope: UserScope::Fleet, ..Filter::of(&state, list_request).unwrap() }, 0);
     assert!(
         !page.events.is_empty() && page.events.iter().all(|event| event.node_id == A && event.node_name.is_empty())
     );

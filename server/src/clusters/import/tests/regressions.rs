@@ -15,7 +15,12 @@ use crate::{
 };
 
 fn request() -> Request {
-    Request { caller: "ann".into(), id: uuid::Uuid::new_v4().to_string(), digest: muster_state::Digest([1; 32]) }
+    Request {
+        caller: "ann".into(),
+        id: uuid::Uuid::new_v4().to_string(),
+        digest: muster_state::Digest([1; 32]),
+        scope: muster_state::record::UserScope::Fleet,
+    }
 }
 
 /// Imports a cluster and returns its record, with all warnings and notes.

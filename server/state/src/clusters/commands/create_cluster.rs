@@ -109,6 +109,7 @@ impl CreateCluster {
             drift: crate::record::ClusterDrift::default(),
             maintenance: crate::maintenance::record::ClusterMaintenance::default(),
             past_names: PastNames::default(),
+            former_virtual_ips: std::collections::BTreeSet::new(),
             nodes_to_delete: std::collections::BTreeSet::new(),
             removed_members: Vec::new(),
             deleted_nodes: std::collections::BTreeMap::new(),

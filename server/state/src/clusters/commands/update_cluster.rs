@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
 use crate::enrolment::commands::enrol::correct_queue;
 use crate::{
@@ -14,6 +15,18 @@ use crate::{
 
 /// The maximum length of one changed field in an audit record, in bytes.
 const AUDITED_CHANGE_BYTES_MAX: usize = 200;
+/// The maximum size of the changes in one audit record, in bytes of JSON. The audit log is never
+/// truncated, and a rendered message is cut off at [`limits::TEXT_MAX`].
+const AUDITED_CHANGES_BYTES_MAX: u64 = 1_800;
+/// The prefixes of the paths that decide what runs as root on a cluster's machines, in the order in
+/// which an audit record lists them. Other changes follow, so that filler cannot displace these.
+const AUDITED_FIRST: [&str; 5] = [
+    "spec.kubernetes.packageRepository",
+    "spec.kubernetes.",
+    "spec.kubeadm.cluster.imageRepository",
+    "spec.files",
+    "spec.kubeadm.cluster.",
+];
 
 /// Updates a cluster's spec, and replies with its revision. Revokes the enrolment tokens of nodes
 /// that were removed from the spec. Nodes that failed preflight checks are evaluated again.
@@ -51,14 +64,25 @@ impl UpdateCluster {
             files.filter(|new| !stored.iter().any(|old| old.path == new.path && old.content_hash == new.content_hash));
         let clip = |text: &str| crate::limits::clip_to(text, AUDITED_CHANGE_BYTES_MAX);
         let fields = cluster.spec.changed_fields(&self.spec).into_iter().map(|(path, values)| match values {
-            Some((old, new)) => msg::changed_field(&clip(&path), &clip(&old), &clip(&new)),
-            None => msg::reordered_field(&clip(&path)),
+            Some((old, new)) => (audit_rank(&path), msg::changed_field(&clip(&path), &clip(&old), &clip(&new))),
+            None => (audit_rank(&path), msg::reordered_field(&clip(&path))),
         });
-        let changes: Vec<_> = files
-            .map(|file| msg::new_file_content(&file.path))
+        let mut ranked: Vec<_> = files
+            .map(|file| (audit_rank("spec.files"), msg::new_file_content(&file.path)))
             .chain(fields)
-            .chain(self.tokens.replace.then(msg::replaced_node_tokens))
+            .chain(self.tokens.replace.then(|| (0, msg::replaced_node_tokens())))
             .collect();
+        ranked.sort_by_key(|(rank, _)| *rank);
+        let (count, mut bytes) = (ranked.len(), 0);
+        let fits = |change: &crate::Message| {
+            bytes += crate::size_limit::bytes_of(change);
+            bytes <= AUDITED_CHANGES_BYTES_MAX
+        };
+        let mut changes: Vec<_> = ranked.into_iter().map(|(_, change)| change).take_while(fits).collect();
+        if changes.len() < count {
+            let digest = crate::Digest(Sha256::digest(self.spec.to_json().to_string()).into());
+            changes.push(msg::omitted_changes(&(count - changes.len()), &digest));
+        }
         if changes.is_empty() { target } else { msg::with_changes(&target, &crate::Message::list(changes)) }
     }
 
@@ -73,8 +97,10 @@ impl UpdateCluster {
         let configuration = self.preview(state)?.configuration;
         let Self { id, spec, tokens, rollout, .. } = self;
         state.end_outdated_wipe_consents(&id, &spec);
+        let virtual_ips = state.virtual_ips_to_remember(state.cluster(&id)?);
         let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
         if cluster.spec != spec || cluster.configuration != configuration {
+            cluster.former_virtual_ips = virtual_ips;
             cluster.configuration = configuration;
             let gone = removed_node_names(&cluster.spec, &spec);
             cluster.spec = spec;
@@ -163,6 +189,10 @@ impl UpdateCluster {
         }
         Ok(())
     }
+}
+
+fn audit_rank(path: &str) -> usize {
+    AUDITED_FIRST.iter().take_while(|prefix| !path.starts_with(**prefix)).count()
 }
 
 fn removed_node_names(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {

@@ -121,8 +121,10 @@ impl ApproveNode {
             // as unresponsive.
             state.record_probe_answer(id);
         }
-        let facts = state.node(id)?.facts.clone();
-        state.readmit(&self.key, &facts);
+        let node = state.node(id)?;
+        if let Some((cluster, facts)) = node.placement().map(|place| (place.cluster.clone(), node.facts.clone())) {
+            state.readmit(&cluster, &self.key, &facts);
+        }
         state.node_event(false, Reason::NodeApproved, msg::node_approved(&self.key), id);
         state.refresh_node(id);
         Ok(())

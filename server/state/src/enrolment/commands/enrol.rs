@@ -163,8 +163,8 @@ impl Enrol {
         );
         let is_expected = self.device_key_worker(state).is_some();
         let replaced = remove_replaced_node(state, replaces.as_ref());
-        if matches!(approval_status, ApprovalStatus::Admitted(_)) {
-            state.readmit(&self.key, &self.facts);
+        if let ApprovalStatus::Admitted(place) = &approval_status {
+            state.readmit(&place.cluster, &self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &id);
         let (before, has_moved) = state.change_node(&id, |node| {
@@ -215,16 +215,16 @@ impl Enrol {
         let Decision { approval_status, redeems, replaces } = self.decide(state, context, None)?;
         let is_expected = self.device_key_worker(state).is_some();
         let mut replaced = None;
-        if matches!(approval_status, ApprovalStatus::Pending { .. }) {
+        if let ApprovalStatus::Admitted(place) = &approval_status {
+            replaced = remove_replaced_node(state, replaces.as_ref());
+            state.readmit(&place.cluster, &self.key, &self.facts);
+        } else {
             // A queue full of unapproved clients must not lock out a known worker. Two entries are
             // reserved per device key, because one may be from the previous boot.
             let has_place = self.device_key.is_some_and(|it| is_expected && state.waiting_with(&it.key).count() < 2);
             if !has_place {
                 queue::check(state, &self.from)?;
             }
-        } else {
-            replaced = remove_replaced_node(state, replaces.as_ref());
-            state.readmit(&self.key, &self.facts);
         }
         redeem(state, redeems.as_ref(), &self.candidate);
         let id = self.candidate.clone();

@@ -4,8 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ClusterId, Digest, NodeName, facts::Facts, message::Message};
 
-/// A machine that was removed or denied. A pool's enrolment token cannot admit the machine again,
-/// and its kubelet's certificate is not renewed.
+/// A machine that was removed or denied. A pool's enrolment token cannot admit the machine again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RemovedNode {
@@ -19,6 +18,8 @@ pub struct RemovedNode {
     pub keys: Vec<Digest>,
     /// The machine's hardware identifiers. Its other facts are not kept.
     pub hardware: Facts,
+    /// The cluster that the machine belonged to, as a node or through its token.
+    pub cluster: Option<ClusterId>,
     /// The removed node's cluster and name. Cleared when another machine takes that name.
     pub name: Option<(ClusterId, NodeName)>,
     /// Whether the machine was an unreachable control plane when its cluster was restored. If it

@@ -60,7 +60,7 @@ impl RecordHello {
             }
         }
         let node = state.node(&self.node)?;
-        let (facts, mut preflight) = (self.facts.bounded(), self.preflight.bounded());
+        let (facts, mut preflight) = (cloned_identity::own_facts(state, node, self.facts), self.preflight.bounded());
         // A machine must not report findings under the server's check name.
         preflight.findings.retain(|finding| finding.check != command::SERVER_CHECK);
         let has_new_id = node.boot_id.is_empty() || node.facts.machine_id != facts.machine_id;
@@ -76,7 +76,8 @@ impl RecordHello {
         let rebooted = !node.boot_id.is_empty() && node.boot_id != boot_id;
         node.boot_id = boot_id;
         node.agent_version = limits::clip_to(&self.agent_version, limits::CLAIM_MAX);
-        node.simulated = self.simulated;
+        // A simulated node is exempt from safety checks, so a real one must not become one.
+        node.simulated = self.simulated && (node.simulated || node.preflight.is_none());
         node.job_kinds = self.job_kinds;
         record_seen(node, self.stream, context);
         if node.preflight.as_ref().map(comparable) != Some(comparable(&preflight)) {
@@ -88,7 +89,7 @@ impl RecordHello {
             state.pause_on_report(&self.node, before.as_ref());
         }
         state.note_boot_from_disk(&self.node);
-        if rebooted {
+        if rebooted && !has_many_reboot_events(state, &self.node) {
             state.node_event(false, Reason::NodeRebooted, msg::node_rebooted(), &self.node);
         }
         if has_new_id {
@@ -97,6 +98,13 @@ impl RecordHello {
         record_responsive(state, &self.node);
         Ok(())
     }
+}
+
+/// Checks whether a node has used up its hourly events about reboots.
+fn has_many_reboot_events(state: &State, id: &NodeId) -> bool {
+    let recent = state.events.iter().rev().take_while(|event| state.now_ms.saturating_sub(event.at_ms) < 3_600_000);
+    let reboots = recent.filter(|event| event.reason == Reason::NodeRebooted && event.node.as_ref() == Some(id));
+    reboots.count() >= limits::REBOOT_EVENTS_MAX
 }
 
 /// Records that the node's agent is connected on the given stream.

@@ -98,8 +98,8 @@ impl Enrol {
         }
         // A removed machine is admitted only by a token for one node that was created after the
         // removal.
-        let removed = state.removed_like(&self.key, &self.facts);
-        if removed.is_some_and(|removed| token.node_name.is_none() || token.created_ms <= removed.removed_ms) {
+        let mut removed = state.find_removed(&self.key, &self.facts);
+        if removed.any(|(_, removed)| token.node_name.is_none() || token.created_ms <= removed.removed_ms) {
             return Ok(self.pending(state, Some(suggestion)));
         }
         let (name, assurance) = match (spec.admission(pool), &token.node_name, pool.role) {

@@ -38,12 +38,13 @@ pub(crate) fn readmit_returning_machines(state: &mut State, now_ms: u64) {
             continue;
         };
         remove_replaced_node(state, Some(&former));
+        let cluster = placement.cluster.clone();
         let admitted = state.change_node(&id, |machine| {
             let before = std::mem::replace(&mut machine.approval_status, ApprovalStatus::Admitted(placement));
             (before, machine.identity.key, machine.facts.clone(), machine.enrolment_token.clone())
         });
         let Ok((ApprovalStatus::Pending { from, .. }, key, facts, Some(token))) = admitted else { continue };
-        state.readmit(&key, &facts);
+        state.readmit(&cluster, &key, &facts);
         state.bind_device_key(&id);
         state.add_audit_record(Action::enrolment(&from, &key, &token));
         state.refresh_node(&id);

@@ -4,13 +4,35 @@
 use muster_cluster::claim;
 
 use crate::{
-    NodeId, Reason, Refusal, State, facts::Facts, index::other_hardware, message::msg, nodes::commands::lock_as_copied,
-    record::Instances,
+    NodeId, Reason, Refusal, State,
+    facts::Facts,
+    index::{HardwareId, other_hardware},
+    message::msg,
+    nodes::commands::lock_as_copied,
+    record::{Instances, Node},
 };
 
 /// A node is locked (quarantined) as a clone after this many consecutive connections in which a
 /// replaced agent process displaces its replacement. A single one could be a delayed message.
 const RETURNS_MAX: u32 = 2;
+
+/// Returns the facts to store for `node`: those that it reports, without the hardware identifiers that
+/// it would take from another node. An identifier that two nodes share matches neither, so taking one
+/// would disable the detection of that node's duplicates.
+pub(super) fn own_facts(state: &State, node: &Node, reported: Facts) -> Facts {
+    let mut facts = reported.bounded();
+    let is_taken = |mark: &HardwareId| {
+        state.index.approved_with(mark).next().is_some() && HardwareId::of(&node.facts).all(|own| own != *mark)
+    };
+    for mark in HardwareId::of(&facts).filter(is_taken).collect::<Vec<_>>() {
+        match mark {
+            HardwareId::Uuid(_) => facts.uuid.clear(),
+            HardwareId::Serial(..) => facts.serial.clear(),
+            HardwareId::Mac(taken) => facts.macs.retain(|mac| !mac.eq_ignore_ascii_case(&taken)),
+        }
+    }
+    facts
+}
 
 /// Rejects a connection that uses the node's key from different hardware while the original machine
 /// is connected. The original is unaffected, and the clone enrols as a new machine.
@@ -29,7 +51,7 @@ pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instan
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {
         // After an unlock the key belongs to this hardware.
-        let facts = facts.clone().bounded();
+        let facts = own_facts(state, node, facts.clone());
         state.change_node(id, |node| {
             node.facts = facts;
             node.facts_revision += 1;

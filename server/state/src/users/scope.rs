@@ -1,0 +1,89 @@
+//! Checks that a user's command stays within the user's clusters.
+//!
+//! The API resolves names within the scope too, but the state can change before a command is applied.
+//! Only this check sees the records that the command then changes.
+
+use crate::{
+    ClusterId, Command, NodeId, Refusal, State,
+    command::ApproveNode,
+    message::msg,
+    record::{Node, UserScope},
+};
+
+impl State {
+    /// Rejects a command that would change a record outside `scope`. A command that is not listed here
+    /// requires the whole fleet.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "a new command is denied by default")]
+    pub(crate) fn check_scope(&self, scope: &UserScope, command: &Command) -> Result<(), Refusal> {
+        if scope.is_fleet() {
+            return Ok(());
+        }
+        let cluster = |id: &ClusterId| scope.includes(Some(id));
+        // The command itself reports or skips a node that no longer exists.
+        let node = |id: &NodeId| self.nodes.get(id).is_none_or(|node| scope.includes_node(self, node));
+        let is_allowed = match command {
+            Command::UpdateCluster(it) => cluster(&it.id) && it.rollout.iter().all(|it| cluster(&it.cluster)),
+            Command::DeleteCluster(it) => cluster(&it.id),
+            Command::SetCredentials(it) => cluster(&it.cluster),
+            Command::SetManifests(it) => cluster(&it.cluster),
+            Command::RemoveEtcdMember(it) => cluster(&it.cluster),
+            Command::RenewCertificates(it) => cluster(&it.cluster),
+            Command::StartRollout(it) => cluster(&it.cluster),
+            Command::ControlMaintenance(it) => cluster(&it.cluster),
+            Command::ReleaseLock(it) => cluster(&it.cluster),
+            Command::CreateEnrolmentToken(it) => cluster(&it.cluster),
+            Command::RevokeToken(it) => scope.includes_token(self, &it.id),
+            Command::RenewEnrolmentToken(it) => scope.includes_token(self, &it.id),
+            Command::DenyNode(it) => node(&it.node),
+            Command::RetryNode(it) => node(&it.node),
+            Command::RemoveNode(it) => node(&it.node),
+            Command::LockNode(it) => node(&it.node),
+            Command::UnlockNode(it) => node(&it.node),
+            Command::AdoptNode(it) => node(&it.node),
+            Command::WipeDisk(it) => node(&it.node),
+            Command::SubmitJob(it) => node(&it.node),
+            Command::CancelJob(it) => self.job(&it.job).is_none_or(|job| node(&job.node)),
+            Command::MaintainNodes(it) => it.nodes.iter().all(node),
+            Command::RemovePendingNodes(it) => it.nodes.iter().all(node),
+            Command::ApproveNode(it) => return self.check_approval_scope(scope, it),
+            Command::StartRemoval(it) => {
+                it.replacement.iter().try_for_each(|machine| self.check_candidate(scope, &machine.node))?;
+                it.nodes.iter().all(node)
+            }
+            Command::RestoreCluster(it) => {
+                it.machines.iter().try_for_each(|machine| self.check_candidate(scope, &machine.node))?;
+                cluster(&it.cluster)
+            }
+            // It succeeds only with the user's own key.
+            Command::RenewUser(_) => true,
+            _ => false,
+        };
+        require(is_allowed)
+    }
+
+    fn check_approval_scope(&self, scope: &UserScope, approval: &ApproveNode) -> Result<(), Refusal> {
+        // Without a cluster, any cluster's selector could decide where the machine goes.
+        require(scope.includes(approval.cluster.as_ref()))?;
+        self.check_candidate(scope, &approval.node)?;
+        let machine = self.nodes.get(&approval.node).filter(|it| it.placement().is_none() && !approval.alongside);
+        let mut replaced = machine.into_iter().flat_map(|machine| self.hardware_matches(&machine.facts));
+        require_hardware(replaced.all(|(_, node)| scope.includes_node(self, node)))
+    }
+
+    /// Checks a machine that a command would approve. It reports its hardware identifiers itself, so
+    /// they must not be those of a machine that was removed or denied outside the scope.
+    fn check_candidate(&self, scope: &UserScope, id: &NodeId) -> Result<(), Refusal> {
+        let Some(machine @ Node { identity, facts, .. }) = self.nodes.get(id) else { return Ok(()) };
+        require(scope.includes_node(self, machine))?;
+        let mut removed = self.find_removed(&identity.key, facts).filter(|_| machine.placement().is_none());
+        require_hardware(removed.all(|(_, it)| it.keys.contains(&identity.key) || scope.includes(it.cluster.as_ref())))
+    }
+}
+
+fn require(is_allowed: bool) -> Result<(), Refusal> {
+    is_allowed.then_some(()).ok_or_else(|| Refusal::NeedsAdministrator(msg::outside_scope()))
+}
+
+fn require_hardware(is_allowed: bool) -> Result<(), Refusal> {
+    is_allowed.then_some(()).ok_or_else(|| Refusal::NeedsAdministrator(msg::hardware_outside_scope()))
+}
