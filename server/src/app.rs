@@ -168,7 +168,7 @@ async fn load_identity(
         identity: own.cell(),
         anchors: CurrentAnchors::new(membership.anchors()?),
         history: History::open(&history::directory(&config.server.data_dir, &membership.fleet)),
-        audit_rate: Default::default(),
+        budgets: Default::default(),
         fleet: FleetId(membership.fleet),
         id,
         start: group.consensus.generation(),

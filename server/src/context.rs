@@ -21,7 +21,7 @@ use crate::{
 use keyring::{Keyring, Keys};
 use urls::{UrlSettings, Urls};
 
-pub mod audit_rate_limit;
+pub mod budgets;
 pub(crate) mod files;
 pub mod keyring;
 pub mod sealed_secret;
@@ -44,8 +44,8 @@ pub struct Server {
     pub store: StateStore,
     /// Older events and audit records, which the state no longer holds.
     pub history: History,
-    /// Rate limiter for the audit records caused by non-administrator users.
-    pub audit_rate: audit_rate_limit::AuditRate,
+    /// The rate limits of users and nodes.
+    pub budgets: budgets::Budgets,
     /// The fleet's current CA certificates.
     pub anchors: CurrentAnchors,
     /// The fleet's data keys and CA keys. Only voters have them.

@@ -55,8 +55,8 @@ use crate::{
 
 /// Maximum lifetime of a browser session: one working day.
 const SESSION_TTL: Duration = Duration::from_secs(8 * 3600);
-/// Maximum number of browser sessions. When it is exceeded, the session that expires first is
-/// evicted.
+/// Maximum number of browser sessions. When it is exceeded, the user with the most sessions loses
+/// one.
 const SESSIONS_MAX: usize = 256;
 /// Content type of the event stream, which stays open as long as the page does.
 const EVENT_STREAM_CONTENT_TYPE: &str = "text/event-stream";
@@ -151,7 +151,10 @@ impl DashboardSessions {
                 command: "muster dashboard --link",
             },
             thread: LocalPoolHandle::new(1),
-            signed_in: Mutex::new(SignedIn { browsers: ExpiringMap::new(SESSIONS_MAX), fleet_caches: BTreeMap::new() }),
+            signed_in: Mutex::new(SignedIn {
+                browsers: ExpiringMap::new(SESSIONS_MAX, |it: &BrowserSession| it.user.spiffe.id()),
+                fleet_caches: BTreeMap::new(),
+            }),
         }))
     }
 

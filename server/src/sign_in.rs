@@ -20,7 +20,7 @@ use crate::web::certificate::WebCertificate;
 
 /// Lifetime of a sign-in code: long enough for the user to get to the other device.
 pub const CODE_TTL: Duration = Duration::from_secs(10 * 60);
-/// Maximum number of live codes. When it is exceeded, the code that expires first is evicted.
+/// Maximum number of live codes. When it is exceeded, the user with the most codes loses one.
 const CODES_MAX: usize = 256;
 /// Maximum number of failed sign-in attempts per client network within [`FAILED_ATTEMPT_WINDOW`].
 /// This is only defence in depth, since a 128-bit code cannot be guessed.
@@ -76,7 +76,8 @@ impl SignIn {
             );
         }
         let url = format!("https://{ca}");
-        Self { url, certificate, codes: Mutex::new(ExpiringMap::new(CODES_MAX)), failed_attempts: Mutex::default() }
+        let codes = Mutex::new(ExpiringMap::new(CODES_MAX, |user: &Peer| user.spiffe.id()));
+        Self { url, certificate, codes, failed_attempts: Mutex::default() }
     }
 
     /// Returns the dashboard's TLS certificate.

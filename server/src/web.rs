@@ -14,6 +14,7 @@ pub mod connection_limits;
 pub mod health;
 #[cfg(test)]
 mod tests;
+mod write_timeout;
 
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -104,12 +105,14 @@ pub async fn serve_readiness_only(listener: &TcpListener, health: &Health) -> In
 /// The connection limits of a listener.
 struct ConnectionLimiter {
     open: ConnectionSlots,
-    active: Arc<ConnectionSlots>,
+    /// The active connections for `/boot`, and those for all other paths. They are limited separately,
+    /// so that downloads cannot fail a health check.
+    active: Arc<[ConnectionSlots; 2]>,
 }
 
 impl ConnectionLimiter {
     pub(crate) fn new() -> Self {
-        let active = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX);
+        let active = [(); 2].map(|()| ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_NETWORK_MAX));
         Self { open: ConnectionSlots::new(OPEN_MAX, OPEN_PER_NETWORK_MAX), active: Arc::new(active) }
     }
 
@@ -125,7 +128,8 @@ impl ConnectionLimiter {
             match listener.accept().await {
                 Ok((stream, remote)) => {
                     let Some(open) = self.open.take(remote.ip()) else { continue };
-                    let lazy_slot = LazySlot { from: remote.ip(), active: self.active.clone(), slot: OnceLock::new() };
+                    let lazy_slot =
+                        LazySlot { from: remote.ip(), active: self.active.clone(), slots: Default::default() };
                     let router = router.clone().layer(from_fn_with_state(Arc::new(lazy_slot), require_slot));
                     let connection = serve_connection(stream, router, shutdown.clone());
                     return async move {
@@ -146,12 +150,13 @@ impl ConnectionLimiter {
 /// send nothing do not count towards the limit on active connections.
 struct LazySlot {
     pub(crate) from: IpAddr,
-    active: Arc<ConnectionSlots>,
-    slot: OnceLock<Option<ConnectionSlot>>,
+    active: Arc<[ConnectionSlots; 2]>,
+    slots: [OnceLock<Option<ConnectionSlot>>; 2],
 }
 
 async fn require_slot(State(lazy_slot): State<Arc<LazySlot>>, request: Request, next: Next) -> Response {
-    if lazy_slot.slot.get_or_init(|| lazy_slot.active.take(lazy_slot.from)).is_some() {
+    let kind = usize::from(!request.uri().path().starts_with("/boot"));
+    if lazy_slot.slots[kind].get_or_init(|| lazy_slot.active[kind].take(lazy_slot.from)).is_some() {
         return next.run(request).await;
     }
     let why = "too many connections from this address or in total\n";

@@ -55,7 +55,7 @@ impl TestServer {
         let server = Server {
             identity: Arc::new(IdentityCell::new(issued.to_tls()).unwrap()),
             history: History::default(),
-            audit_rate: Default::default(),
+            budgets: Default::default(),
             spiffe: SpiffeId::new(fleet.id.as_str(), Role::Server, "1").unwrap().to_string(),
             anchors: CurrentAnchors::new(keyring::anchors(&fleet).unwrap()),
             fleet: fleet.id,

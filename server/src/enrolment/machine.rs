@@ -66,6 +66,12 @@ pub async fn run(
     let proved = proof::verify(server, Purpose::Machine, &fields, &proof)?;
     on_proved(&proved.key);
     check_token_is_known(server, &proved).await?;
+    // A node's key is exempt from the rate limit of its network. Only a verified key may use the
+    // node's budget, or anyone could exhaust it.
+    let node = server.store.read(|state| state.node_of_key(&proved.key).map(|node| node.id.clone()));
+    if let Some(node) = node {
+        server.budgets.wait_for_node_write(&node).await;
+    }
     notice_rollback(server, proved.key, certificate).await?;
     let command = Enrol {
         candidate: NodeId::from(uuid::Uuid::new_v4().to_string()),

@@ -53,6 +53,16 @@ impl Join {
         self.server.require_voter().map_err(|error| status::operation_status(error.into()))?;
         caller::node(request)
     }
+
+    /// Identifies the calling node like [`Self::caller`], for a call that writes to the Raft log. Fails
+    /// if the node has used up its budget of writes.
+    fn writer<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
+        let node = self.caller(request)?;
+        // Agents retry after this code.
+        let refuse = |_| Status::unavailable("this node has sent too many requests; retry later");
+        self.server.budgets.node_writes.take(node.id.as_str(), std::time::Instant::now()).map_err(refuse)?;
+        Ok(node)
+    }
 }
 
 #[tonic::async_trait]
@@ -86,7 +96,7 @@ impl JoinService for Join {
     }
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
-        let node = self.caller(&request)?;
+        let node = self.writer(&request)?;
         let last_activity =
             request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.last_activity.clone());
         let mut from_agent = request.into_inner();
@@ -121,7 +131,7 @@ impl JoinService for Join {
         &self,
         request: Request<GetSnapshotRequest>,
     ) -> Result<Response<Self::GetSnapshotStream>, Status> {
-        Ok(etcd_backup::api::download(&self.server, self.caller(&request)?))
+        Ok(etcd_backup::api::download(&self.server, self.writer(&request)?))
     }
 
     async fn get_artifact_file(
@@ -135,7 +145,7 @@ impl JoinService for Join {
         &self,
         request: Request<IssueKubeletCertificateRequest>,
     ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
-        let node = self.caller(&request)?;
+        let node = self.writer(&request)?;
         let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
         let params = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
         let certificate = kubelet_certificate::issue(&self.server, params).await.map_err(status::signing_status)?;
@@ -143,7 +153,7 @@ impl JoinService for Join {
     }
 
     async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
-        let node = self.caller(&request)?;
+        let node = self.writer(&request)?;
         let RenewRequest { csr_der, generation, device_key } = request.into_inner();
         let device_key = device_key.map(enrolment::wire::device_key_proof);
         let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), device_key });

@@ -1,6 +1,6 @@
 //! A map of expiring entries, each looked up by a random secret.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use muster_state::Digest;
 use sha2::{Digest as _, Sha256};
@@ -18,6 +18,8 @@ pub struct NoRandomness;
 #[derive(Debug)]
 pub struct ExpiringMap<T> {
     max: usize,
+    /// Returns the name of the user that an entry belongs to.
+    owner: fn(&T) -> &str,
     entries: BTreeMap<Digest, (Instant, T)>,
 }
 
@@ -26,14 +28,15 @@ fn hash(secret: &str) -> Digest {
 }
 
 impl<T> ExpiringMap<T> {
-    /// Creates an empty map that holds at most `max` entries.
+    /// Creates an empty map that holds at most `max` entries. `owner` returns an entry's user.
     #[must_use]
-    pub fn new(max: usize) -> Self {
-        Self { max, entries: BTreeMap::new() }
+    pub fn new(max: usize, owner: fn(&T) -> &str) -> Self {
+        Self { max, owner, entries: BTreeMap::new() }
     }
 
     /// Inserts an entry that expires at `until`, and returns its new secret. If the map is full,
-    /// the entry that expires first is evicted.
+    /// the user with the most entries loses the one that expires first, so that one user cannot evict
+    /// the entries of all others.
     ///
     /// # Errors
     /// Returns [`NoRandomness`] if the secret cannot be generated.
@@ -42,7 +45,10 @@ impl<T> ExpiringMap<T> {
         aws_lc_rs::rand::fill(&mut bytes).map_err(|_| NoRandomness)?;
         let secret = hex::encode(bytes);
         if self.entries.len() >= self.max {
-            let first = self.entries.iter().min_by_key(|(_, (until, _))| *until).map(|(hash, _)| *hash);
+            let (now, mut counts) = (Instant::now(), BTreeMap::from([((self.owner)(&value), 1_usize)]));
+            self.all().for_each(|entry| *counts.entry((self.owner)(entry)).or_default() += 1);
+            let rank = |(until, entry): &(Instant, T)| (now < *until, Reverse(counts.get((self.owner)(entry))), *until);
+            let first = self.entries.iter().min_by_key(|(_, entry)| rank(entry)).map(|(hash, _)| *hash);
             first.and_then(|first| self.entries.remove(&first));
         }
         self.entries.insert(hash(&secret), (until, value));

@@ -59,7 +59,8 @@ fn no_sign_in_link_is_issued_when_the_dashboard_certificate_has_expired() {
 
 #[tokio::test(start_paused = true)]
 async fn expiring_map_evicts_the_entry_closest_to_expiry_when_it_is_full() {
-    let (mut map, later) = (ExpiringMap::new(2), |seconds| Instant::now() + Duration::from_secs(seconds));
+    let (mut map, later) =
+        (ExpiringMap::new(2, |_: &u64| "ann"), |seconds| Instant::now() + Duration::from_secs(seconds));
     let secrets = [20, 10, 30].map(|seconds| map.insert(later(seconds), seconds).unwrap());
     let found = secrets.each_ref().map(|secret| map.find(secret, Instant::now()).copied());
     assert_eq!(found, [Some(20), None, Some(30)], "the entry that expires first was evicted");
@@ -68,4 +69,15 @@ async fn expiring_map_evicts_the_entry_closest_to_expiry_when_it_is_full() {
     assert_eq!(map.find(&secrets[0], Instant::now()), None, "it has run out");
     assert_eq!(map.take(&secrets[2], Instant::now()), Some(30));
     assert_eq!(map.take(&secrets[2], Instant::now()), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn user_who_fills_an_expiring_map_evicts_only_its_own_entries() {
+    let (mut map, until) = (ExpiringMap::new(4, String::as_str), Instant::now() + CODE_TTL);
+    let secret = map.insert(until, "ann".to_owned()).unwrap();
+    for _ in 0..10 {
+        map.insert(until + CODE_TTL, "bob".to_owned()).unwrap();
+    }
+    assert!(map.find(&secret, Instant::now()).is_some());
+    assert_eq!(map.all().count(), 4);
 }

@@ -16,6 +16,8 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::{Stream, StreamExt as _};
 use tokio_util::sync::CancellationToken;
 
+use super::write_timeout::WriteTimeout;
+
 /// Timeout from the first byte of a request to the end of its header. Enough for a probe on a poor
 /// network.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -82,8 +84,8 @@ pub(crate) async fn serve<S>(
     let _ = timeout(GRACE, async { while connections.join_next().await.is_some() {} }).await;
 }
 
-/// Serves requests on one connection until it closes, reaches its maximum lifetime, or `shutdown`
-/// is cancelled.
+/// Serves requests on one connection until it closes, stalls, reaches its maximum lifetime, or
+/// `shutdown` is cancelled.
 pub(crate) async fn serve_connection<S>(stream: S, router: Router, shutdown: CancellationToken)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -98,7 +100,7 @@ where
         .max_buf_size(HEADER_BYTES_MAX);
     let download = Download::default();
     let router = router.layer(Extension(download.clone()));
-    let connection = server.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router));
+    let connection = server.serve_connection(TokioIo::new(WriteTimeout::new(stream)), TowerToHyperService::new(router));
     let mut connection = std::pin::pin!(connection);
     tokio::select! {
         // A peer that disconnects is not worth logging.

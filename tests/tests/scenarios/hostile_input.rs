@@ -75,3 +75,29 @@ fn worker_with_an_absurd_clock_can_be_listed_and_locked() -> Result<()> {
     })?;
     server.done(&["node", "lock", "w1", "--reason=test"]).map(drop)
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn worker_that_floods_its_stream_is_throttled_and_can_be_locked() -> Result<()> {
+    let (server, runtime) = (Server::bootstrap()?, Runtime::new()?);
+    let (worker, began) = (attach_worker(&server, &runtime)?, std::time::Instant::now());
+    runtime.spawn(async move {
+        for number in 0..2_500 {
+            let report = Preflight { kernel: number.to_string(), ..Preflight::default() };
+            worker.send(Message::Preflight(report.into())).await?;
+        }
+        std::future::pending::<Result<()>>().await
+    });
+    let recorded = || -> Result<u64> {
+        let kernel = server.nodes()?[0]["preflight"]["kernel"].as_str().map(str::parse);
+        Ok(kernel.transpose()?.unwrap_or_default())
+    };
+    eventually("the burst is used up", 4 * MEDIUM_TIMEOUT, || match recorded() {
+        Ok(count) if count >= 600 + began.elapsed().as_secs() / 2 => Ok(()),
+        other => Err(format!("{other:?}")),
+    })?;
+    for _ in 0..10 {
+        ensure!(recorded()? <= 600 + began.elapsed().as_secs(), "more than a burst of 600 and 1 write per second");
+    }
+    server.done(&["node", "lock", "w1", "--reason=test"]).map(drop)
+}

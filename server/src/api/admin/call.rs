@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     api::{caller, status},
-    context::{NotAVoter, OperationError, Server},
+    context::{NotAVoter, OperationError, Server, budgets::RateLimiter},
 };
 
 /// The maximum length of a request id, in bytes. A UUID has 36 and a trace id has 32.
@@ -104,11 +104,12 @@ pub(crate) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
 }
 
 /// Authenticates the caller of a mutating RPC, and returns the idempotency key and request body.
-/// Fails if this server is not a Raft voter.
+/// Fails if this server is not a Raft voter, or the caller has exceeded its rate limit.
 pub(crate) fn read_mutation<T: MutatingRequest>(
     server: &Server,
     request: Request<T>,
 ) -> Result<(StateRequest, T), Status> {
+    charge(server, &request, &server.budgets.changes, "changes")?;
     let scope = super::confine::scope(server, &request)?;
     let identified = authenticate_mutation(request, scope)?;
     if !server.store.is_voter() {
@@ -145,16 +146,20 @@ fn idempotency_key<T: MutatingRequest>(
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()), scope })
 }
 
-/// Applies the per-user rate limit, which keeps users from flooding the audit log. Fails if the
-/// caller has exceeded the limit. Administrators are exempt.
-pub(crate) fn limit_rate<T>(server: &Server, request: &tonic::Request<T>) -> Result<(), Status> {
-    if !workers_only(server, request) {
+/// Applies the rate limit on certificate requests, each of which adds an audit record.
+pub(crate) fn limit_rate<T>(server: &Server, request: &Request<T>) -> Result<(), Status> {
+    charge(server, request, &server.budgets.certificates, "certificates")
+}
+
+/// Counts a request against the caller's `budget` of `what`. Administrators of the fleet are exempt.
+fn charge<T>(server: &Server, request: &Request<T>, budget: &RateLimiter, what: &str) -> Result<(), Status> {
+    if !workers_only(server, request) && super::confine::scope(server, request)?.is_fleet() {
         return Ok(());
     }
     let name = caller::user(request)?.name;
-    server.audit_rate.take(&name, std::time::Instant::now()).map_err(|wait| {
-        let message = format!("user {name} has requested too many certificates: retry in {} s", wait.as_secs() + 1);
-        crate::api::status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")
+    budget.take(&name, std::time::Instant::now()).map_err(|wait| {
+        let message = format!("user {name} has requested too many {what}: retry in {} s", wait.as_secs() + 1);
+        status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")
     })
 }
 

@@ -267,6 +267,11 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
 
 async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), Status> {
     let NodeStream { server, node, .. } = stream;
+    // Waiting stops reading from the stream. Ending the stream would cost more writes, and would
+    // interrupt an honest agent that only reports often.
+    if matches!(message, FromAgent::Hello(_) | FromAgent::Preflight(_) | FromAgent::Probe(_)) {
+        server.budgets.wait_for_node_write(&node.id).await;
+    }
     match message {
         FromAgent::Hello(hello) => {
             server.store.propose(stream.hello_command(hello)?).await.map_err(status::propose_status)
@@ -344,6 +349,7 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
     if matches!(report.outcome, JobOutcome::Running { .. }) && is_task() {
         return Ok(());
     }
+    server.budgets.wait_for_node_write(&node.id).await;
     match server.store.propose(report).await {
         Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_)) => {
             tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "agent report refused");

@@ -167,3 +167,16 @@ async fn active_connections_are_limited_per_address() {
         tokio::task::yield_now().await;
     }
 }
+
+#[tokio::test]
+async fn connections_for_boot_files_do_not_use_the_slots_of_health_checks() {
+    let running = mk_running().await;
+    let mut downloading = Vec::new();
+    for _ in 0..super::super::CONNECTIONS_PER_NETWORK_MAX {
+        let mut stream = TcpStream::connect(running.address).await.unwrap();
+        stream.write_all(b"GET /boot/file HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+        assert!(stream.read(&mut [0; 512]).await.unwrap() > 0);
+        downloading.push(stream);
+    }
+    assert_eq!((get(running.address, "/boot/file").await.0, get(running.address, "/livez").await.0), (503, 200));
+}

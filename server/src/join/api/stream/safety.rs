@@ -54,6 +54,8 @@ pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Re
     let offset_ms = Preflight::clock_offset_ms(agent_unix_ms, store.clock_ms());
     let recorded_ms = store.read(|state| Some(state.nodes.get(&stream.node.id)?.preflight.as_ref()?.clock_offset_ms));
     if recorded_ms.is_some_and(|recorded_ms| recorded_ms.abs_diff(offset_ms) >= OFFSET_STEP_MS)
+        // The agent sends its clock again every few seconds.
+        && stream.server.budgets.node_writes.take(stream.node.id.as_str(), std::time::Instant::now()).is_ok()
         && let Some(mut hello) = last_hello(stream)
     {
         hello.preflight.clock_offset_ms = offset_ms;
