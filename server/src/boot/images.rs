@@ -18,22 +18,18 @@ use crate::web::connection::Download;
 const DEFAULT_ARGS: &str = "console=tty0 console=ttyS0,115200";
 
 /// Returns what `/boot/ipxe/NAME` boots, or `/boot/ipxe` if `name` is `None`. The server's settings take
-/// precedence over an uploaded OS image. Without a name, that is the only image, or the only one that
-/// pools install.
+/// precedence over an uploaded OS image. Without a name, that is `[boot] image`, or else the only image.
+/// Cluster files have no influence, because all clusters share the default.
 pub(super) fn profile(server: &Server, settings: &Boot, name: Option<&str>) -> Option<BootProfile> {
     let configured = settings.profile(name);
     if configured.as_ref().is_some_and(|profile| !profile.kernel.is_empty()) {
         return configured;
     }
+    let name = name.or(Some(settings.image.as_str()).filter(|image| !image.is_empty()));
     let mut images: BTreeSet<String> = server.store.read(|state| {
         let all = state.artifacts.iter().map(|stored| &stored.artifact);
         let selected = all.filter(|it| it.kind == ArtifactKind::OsImage && name.is_none_or(|name| it.name == name));
-        let mut names: BTreeSet<String> = selected.map(|image| image.name.clone()).collect();
-        if names.len() > 1 {
-            let pools = || state.clusters.values().flat_map(|cluster| &cluster.spec.pools);
-            names.retain(|name| pools().any(|pool| pool.install.os_image == *name));
-        }
-        names
+        selected.map(|image| image.name.clone()).collect()
     });
     let Some(image) = images.pop_first().filter(|_| images.is_empty()) else { return configured };
     // iPXE resolves these against the script's URL, which the machine is known to reach.

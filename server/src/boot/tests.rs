@@ -269,6 +269,17 @@ async fn uploaded_os_image_is_booted_by_name_and_by_default_while_it_is_the_only
     settings.kernel = "http://a/vmlinuz".into();
     assert_eq!(kernel(&settings, None).as_ref(), Some(&settings.kernel));
     add("other", "x86_64").await;
-    assert_eq!((kernel(&Boot::default(), None), kernel(&settings, Some("debian"))), (Some(String::new()), uploaded));
+    assert_eq!(
+        (kernel(&Boot::default(), None), kernel(&settings, Some("debian"))),
+        (Some(String::new()), uploaded.clone())
+    );
+    let mut spec = muster_state::testing::mk_spec();
+    spec.pools[0].install.os_image = "other".into();
+    let (id, digest, scope) = ("r1".into(), muster_state::Digest([0; 32]), muster_state::record::UserScope::Fleet);
+    let request = muster_state::Request { caller: "ann".into(), id, digest, scope };
+    let pki = crate::clusters::create::PkiSource::Generated;
+    crate::clusters::create::run(&fleet.server, request, spec, Default::default(), pki).await.unwrap();
+    assert_eq!(kernel(&Boot::default(), None), Some(String::new()), "a cluster file chose the default");
+    assert_eq!(kernel(&Boot { image: "debian".into(), ..Boot::default() }, None), uploaded);
     fleet.stop().await;
 }

@@ -5,7 +5,7 @@ use muster_secrets::seal::Sealer;
 use muster_state::{
     ClusterId, Request,
     command::SetCredentials,
-    record::{Credentials, Origin},
+    record::{Cluster, Credentials, Origin},
 };
 
 use super::client_identity;
@@ -24,6 +24,14 @@ pub async fn run(
     kubeconfig: &Kubeconfig,
 ) -> Result<(), OperationError> {
     let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+    check(server, &cluster, kubeconfig)?;
+    let revision = cluster.credentials.map_or(0, |credentials| credentials.secret.revision) + 1;
+    let credentials = seal(&server.keys()?.sealer, id, revision, kubeconfig)?;
+    Ok(server.store.propose_for(request, SetCredentials { cluster: id.clone(), credentials }).await?)
+}
+
+/// Checks, without connecting to its server, that a kubeconfig may become that of `cluster`.
+pub(crate) fn check(server: &Server, cluster: &Cluster, kubeconfig: &Kubeconfig) -> Result<(), OperationError> {
     let invalid = |problem: String| OperationError::invalid("kubeconfig", problem);
     if cluster.origin != Origin::Imported {
         return Err(invalid(
@@ -31,14 +39,12 @@ pub async fn run(
         ));
     }
     kubeconfig.check_dates(server.store.clock_ms()).map_err(|err| invalid(err.to_string()))?;
-    if !kubeconfig.trusts_only_cas_in(client_identity::ca(&cluster).unwrap_or_default()) {
+    if !kubeconfig.trusts_only_cas_in(client_identity::ca(cluster).unwrap_or_default()) {
         return Err(invalid(
             "its certificate-authority-data is not this cluster's: it belongs to another cluster".into(),
         ));
     }
-    let revision = cluster.credentials.map_or(0, |credentials| credentials.secret.revision) + 1;
-    let credentials = seal(&server.keys()?.sealer, id, revision, kubeconfig)?;
-    Ok(server.store.propose_for(request, SetCredentials { cluster: id.clone(), credentials }).await?)
+    Ok(())
 }
 
 /// Encrypts a kubeconfig for storage in a cluster's record.

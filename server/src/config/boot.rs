@@ -19,7 +19,9 @@ pub struct Boot {
     /// The addresses (`HOST:PORT`) from which machines download boot files. By default, each
     /// enrolment address is used, with its port replaced by this server's HTTP port.
     pub urls: Vec<String>,
-    /// The URL of the kernel that `/boot/ipxe` boots. If empty, it boots the only uploaded OS image.
+    /// The name of the uploaded OS image that `/boot/ipxe` boots. If empty, it boots the only one.
+    pub image: String,
+    /// The URL of the kernel that `/boot/ipxe` boots instead of an uploaded OS image.
     pub kernel: String,
     /// The URL of the initramfs that `/boot/ipxe` boots.
     pub initrd: String,
@@ -46,7 +48,7 @@ impl Default for Boot {
     fn default() -> Self {
         let BootProfile { kernel, initrd, args } = BootProfile::default();
         let files = PathBuf::from("/usr/lib/muster/boot");
-        Self { files, urls: Vec::new(), kernel, initrd, args, profiles: BTreeMap::new() }
+        Self { files, urls: Vec::new(), image: String::new(), kernel, initrd, args, profiles: BTreeMap::new() }
     }
 }
 
@@ -62,6 +64,9 @@ impl Boot {
     /// Validates the `[boot]` section. An error contains the name of the invalid setting and the
     /// reason.
     pub(super) fn check(&self) -> Result<(), (&'static str, String)> {
+        if !self.image.is_empty() && !self.kernel.is_empty() {
+            return Err(("image", "cannot be combined with kernel: remove one of them".to_owned()));
+        }
         let own = self.profile(None).unwrap_or_default();
         if own.kernel.is_empty() && own.initrd.is_empty() { own.check_args() } else { own.check() }?;
         for (name, profile) in &self.profiles {

@@ -28,7 +28,7 @@ pub(super) const KNOWN: [(&str, &[&str]); 9] = [
     ("server.ports", &["enrolment", "nodes", "users", "peers", "http"]),
     ("discovery", &["port", "url", "certificate", "key"]),
     ("dashboard", &["port", "url", "certificate", "key"]),
-    ("boot", &["files", "urls", "kernel", "initrd", "args", "profiles"]),
+    ("boot", &["files", "urls", "image", "kernel", "initrd", "args", "profiles"]),
     ("snapshots", &["max_size_mib", "min_free_mib"]),
     ("backups", &["destination", "recipient", "interval", "keep", "s3_credentials_file", "s3_ca_file"]),
     ("seal", &["kind", "command", "path", "previous"]),

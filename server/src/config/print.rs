@@ -128,6 +128,8 @@ fn boot(boot: &Boot) -> String {
 files = {files}
 # HOST:PORT of every voter's HTTP listener, as written into boot scripts. Empty: the enrolment hosts, with this server's port.
 urls = {urls}
+# The uploaded OS image that /boot/ipxe boots. Empty: the only one.
+image = {image}
 # Kernel URL, initramfs URL and extra kernel arguments for /boot/ipxe. Use the same values on every voter.
 kernel = {kernel}
 initrd = {initrd}
@@ -137,6 +139,7 @@ profiles = {profiles}
 "#,
         files = quoted(&boot.files.display().to_string()),
         urls = list(&boot.urls),
+        image = quoted(&boot.image),
         kernel = quoted(&boot.kernel),
         initrd = quoted(&boot.initrd),
         args = quoted(&boot.args),

@@ -101,3 +101,26 @@ fn worker_that_floods_its_stream_is_throttled_and_can_be_locked() -> Result<()> 
     }
     server.done(&["node", "lock", "w1", "--reason=test"]).map(drop)
 }
+
+#[test]
+fn server_does_not_connect_to_the_address_in_a_kubeconfig_that_it_refuses() -> Result<()> {
+    let (server, listener) = (Server::bootstrap()?, std::net::TcpListener::bind("127.0.0.1:0")?);
+    ClusterFile::new("dev").pool("worker", "worker", "token", &[]).apply(&server)?;
+    let ca = std::process::Command::new("base64")
+        .args(["-w0", concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/cluster-rsa/pki/ca.crt")])
+        .output()?;
+    let (url, ca) = (format!("https://{}", listener.local_addr()?), String::from_utf8(ca.stdout)?);
+    let kubeconfig = json!({
+        "current-context": "c",
+        "contexts": [{ "name": "c", "context": { "cluster": "c", "user": "u" } }],
+        "clusters": [{ "name": "c", "cluster": { "server": url, "certificate-authority-data": ca } }],
+        "users": [{ "name": "u", "user": { "token": "none" } }],
+    });
+    let path = server.home().join("kubeconfig");
+    std::fs::write(&path, kubeconfig.to_string())?;
+    let refused = server.muster(&["cluster", "credentials", "dev", "--kubeconfig", &path.to_string_lossy()])?;
+    ensure!(refused.stderr.contains("Muster created this cluster"), "{refused:?}");
+    listener.set_nonblocking(true)?;
+    ensure!(listener.accept().is_err(), "the server connected");
+    Ok(())
+}

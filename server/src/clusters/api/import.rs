@@ -53,14 +53,16 @@ pub(crate) async fn cluster(server: &Server, request: Request<ImportClusterReque
 pub(crate) async fn credentials(server: &Server, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
     let (request, mut body) = read_mutation(server, request)?;
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
-    let id = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|found| found.id.clone()));
-    let id = id.map_err(operation_status)?;
+    let cluster = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned().map(Box::new));
+    let cluster = cluster.map_err(operation_status)?;
     let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
     let kubeconfig =
         kubeconfig.ok_or_else(|| operation_status(OperationError::invalid("kubeconfig", "is required")))?;
+    // Otherwise the caller could make this server query any HTTPS server that it can reach.
+    set_credentials::check(server, &cluster, &kubeconfig).map_err(operation_status)?;
     survey_cluster(&kubeconfig).await.map_err(operation_status)?;
-    set_credentials::run(server, request, &id, &kubeconfig).await.map_err(operation_status)?;
-    Ok(Response::new(view(server, &id)))
+    set_credentials::run(server, request, &cluster.id, &kubeconfig).await.map_err(operation_status)?;
+    Ok(Response::new(view(server, &cluster.id)))
 }
 
 fn kubeconfig(text: &str) -> Result<Option<Kubeconfig>, OperationError> {
