@@ -11,7 +11,7 @@ spec:
   files:
     # Muster delivers this file to every control plane. `source` is relative to the cluster file.
     - path: /etc/kubernetes/audit/policy.yaml
-      source: ../files/audit-policy.yaml
+      source: files/audit-policy.yaml
   kubeadm:
     cluster:
       apiServer:

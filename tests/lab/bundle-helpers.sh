@@ -22,5 +22,5 @@ create_bundle() ( # VERSION FILE [ARGUMENT…]
     curl --silent --output /dev/null --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1:5000/v2/
     "${@:2}"' "$lab" "${MIRROR:-$lab/$1/mirror}" \
     "$BIN/muster" bundle create "v$1" --file "$2" --cache-dir "$cache" "${options[@]}" \
-    --kubernetes-mirror http://127.0.0.1 --github-mirror http://127.0.0.1 --registry-mirror http://127.0.0.1:5000 "${@:3}"
+    --allow-http --kubernetes-mirror http://127.0.0.1 --github-mirror http://127.0.0.1 --registry-mirror http://127.0.0.1:5000 "${@:3}"
 )

@@ -62,7 +62,7 @@ pub(super) async fn run(
         ClusterCommand::Create(args) => create::run(args, session, console).await?,
         ClusterCommand::Import(args) => import::run(args, session, console).await?,
         ClusterCommand::Apply(args) => Box::pin(apply::run(&args, session, console)).await?,
-        ClusterCommand::Validate { file } => return gitops::validate(&file, console),
+        ClusterCommand::Validate { file, dirs } => return gitops::validate(&file, &dirs, console),
         ClusterCommand::Schema => return gitops::schema(console),
         ClusterCommand::Diff(args) => return Box::pin(apply::diff(&args, session, console)).await,
         ClusterCommand::Export { name } => gitops::export(name.as_deref().or(chosen), session, console).await?,

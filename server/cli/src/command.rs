@@ -66,7 +66,7 @@ pub(super) async fn run(
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
             import::print_cluster_file(&file, name, console)
         }
-        Command::Cluster(ClusterCommand::Validate { file }) => cluster::gitops::validate(&file, console),
+        Command::Cluster(ClusterCommand::Validate { file, dirs }) => cluster::gitops::validate(&file, &dirs, console),
         Command::Bundle(BundleCommand::Create(args)) => bundle::create::run(&args, environment, console),
         Command::Cluster(ClusterCommand::Schema) => cluster::gitops::schema(console),
         Command::Audit(AuditCommand::Verify(args)) => audit::verify(&args, globals, environment, console),

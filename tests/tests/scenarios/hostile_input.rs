@@ -124,3 +124,24 @@ fn server_does_not_connect_to_the_address_in_a_kubeconfig_that_it_refuses() -> R
     ensure!(listener.accept().is_err(), "the server connected");
     Ok(())
 }
+
+#[test]
+fn cluster_file_cannot_name_a_file_outside_its_directory_without_the_flag() -> Result<()> {
+    let (server, directory, elsewhere) = (Server::bootstrap()?, tempfile::tempdir()?, tempfile::tempdir()?);
+    let (path, key) = (directory.path().join("cluster.yaml"), elsewhere.path().join("key"));
+    std::fs::write(&key, "apiVersion: v1\nkind: Namespace\nmetadata: { name: key }\n")?;
+    std::os::unix::fs::symlink(&key, directory.path().join("link"))?;
+    let head = ClusterFile::new("dev").pool("cp", "control-plane", "bound", &[]).text();
+    let relative = format!("../{}/key", elsewhere.path().file_name().context("a name")?.display());
+    for source in [&*key.to_string_lossy(), &relative, "link"] {
+        let file = format!("files: [{{ path: /etc/kubernetes/files/key, source: {source} }}]");
+        for field in [file, format!("manifests: [{source}]")] {
+            std::fs::write(&path, format!("{head}  {field}\n"))?;
+            let apply = ["cluster", "apply", "--dry-run", "-f", &path.to_string_lossy()];
+            let refused = server.muster(&apply)?;
+            ensure!(refused.code != 0 && refused.stderr.contains("outside its directory"), "{field}: {refused:?}");
+            server.done(&[&apply[..], &["--allow-dir", &elsewhere.path().to_string_lossy()]].concat())?;
+        }
+    }
+    Ok(())
+}

@@ -177,7 +177,7 @@ fn docs_table_of_contents_lists_every_decision_record() -> Result<()> {
 #[test]
 fn example_cluster_files_and_inventory_are_accepted() -> Result<()> {
     let server = Server::bootstrap()?;
-    for file in files("examples/clusters")? {
+    for file in files("examples/clusters")?.iter().filter(|path| path.is_file()) {
         server.done(&["cluster", "apply", "-f", &file.to_string_lossy()])?;
     }
     let inventory = root().join("examples/inventory.csv");

@@ -27,6 +27,9 @@ use cache::Cache;
 use images::{Reference, RegistryMirror};
 use releases::Release;
 
+/// The size limit of a checksum file, in bytes.
+const CHECKSUMS_BYTES_MAX: u64 = 1024 * 1024;
+
 /// The arguments of `muster bundle create`.
 #[derive(Debug, Clone, clap::Args)]
 #[group(id = "BundleCreateArgs")]
@@ -43,6 +46,8 @@ pub struct Args {
     /// Use the image settings of this cluster file, and include the images of its manifests
     #[arg(short = 'f', long, value_name = "FILE")]
     cluster_file: Option<PathBuf>,
+    #[command(flatten)]
+    dirs: crate::cluster::gitops::SourceDirs,
     /// Include the images of this Kubernetes manifest; can be repeated
     #[arg(long, value_name = "FILE")]
     manifest: Vec<PathBuf>,
@@ -73,6 +78,27 @@ pub struct Args {
     /// Pull the images of one registry, or of all others, from a mirror; images keep their names; can be repeated
     #[arg(long, value_name = "[REGISTRY=]URL", value_parser = RegistryMirror::parse, help_heading = "Mirrors")]
     registry_mirror: Vec<RegistryMirror>,
+    /// Allow mirrors with http:// URLs, whose files and images anyone on the network path can replace
+    #[arg(long, help_heading = "Mirrors")]
+    allow_http: bool,
+    /// Verify the downloaded files against this output of sha256sum, instead of the mirror's checksums
+    #[arg(long, value_name = "FILE", help_heading = "Mirrors")]
+    checksums: Option<PathBuf>,
+}
+
+impl Args {
+    /// Refuses a mirror without TLS, unless the user allows it. This command runs a kubeadm from the
+    /// mirror, and machines run the other files as root.
+    fn check_mirrors(&self) -> Result<(), Failure> {
+        let has_http = [&self.kubernetes_mirror, &self.github_mirror].iter().any(|url| url.starts_with("http:"))
+            || self.registry_mirror.iter().any(|mirror| mirror.is_plain_http);
+        if has_http && !self.allow_http {
+            let failure =
+                Failure::new(Exit::Usage, "a mirror uses http://, so its downloads can be replaced on the way");
+            return Err(failure.with_next("use https://, or pass --allow-http, preferably with --checksums"));
+        }
+        Ok(())
+    }
 }
 
 /// A CPU architecture for which all of a bundle's projects publish releases.
@@ -127,17 +153,24 @@ struct Created<'a> {
 pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console) -> Result<Exit, Failure> {
     let path = args.file.clone().unwrap_or_else(|| format!("bundle-{}-{}.tar", args.kubernetes, args.arch).into());
     let unwritable = |error: io::Error| failed(format!("cannot write {}: {error}", path.display()));
+    args.check_mirrors()?;
     new_file::ensure_absent(&path, "bundle")?;
     // An unwritable path must fail before the downloads, and an interrupted download must leave no file.
     drop(new_file::create_temp(&path).map_err(unwritable)?);
     let (cluster, added) = images::read_inputs(args, console)?;
+    let (mut releases, mut own_kubeadm) = (Release::all(args), Release::kubeadm_for_this_host(args)?);
+    if let Some(path) = &args.checksums {
+        let content = crate::command::pin::read_file(path, CHECKSUMS_BYTES_MAX, console)?;
+        let text = String::from_utf8_lossy(&content);
+        releases.iter_mut().chain([&mut own_kubeadm]).try_for_each(|release| release.pin(&text))?;
+    }
     let cache = Cache::open(args.cache_dir.as_deref(), environment, console)?;
 
     let mut entries = Vec::new();
-    for release in Release::all(args) {
-        entries.push(download(&release, &cache, console)?);
+    for release in &releases {
+        entries.push(download(release, &cache, console)?);
     }
-    let kubeadm = cache.download(&Release::kubeadm_for_this_host(args)?, console)?.0;
+    let kubeadm = cache.download(&own_kubeadm, console)?.0;
     let listed = images::list(&kubeadm, &args.kubernetes, &cluster)?;
     let (everywhere, control_plane) = images::split(listed, added, &args.kubernetes, cluster.has_external_etcd());
     for (name, references) in [(artifact::IMAGES, everywhere), (artifact::CONTROL_PLANE_IMAGES, control_plane)] {

@@ -81,7 +81,7 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
 
 /// Runs `muster cluster diff`.
 pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let Input { spec, manifests, mut files, .. } = Input::read(&args.file, true, console)?;
+    let Input { spec, manifests, mut files, .. } = Input::read(&args.file, &args.dirs, true, console)?;
     // The server needs content for a file that it has not stored yet.
     let stored = find_cluster(&spec.name, session).await?.map(|cluster| show::spec(&cluster).files).unwrap_or_default();
     for new in spec.files.iter().filter(|file| stored.iter().all(|it| it.path != file.path)) {
@@ -106,7 +106,7 @@ pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Conso
 /// Reads the cluster file and the files that it refers to. Returns the cluster spec and the apply
 /// request. The caller still has to add enrolment tokens and Kubernetes releases to the request.
 fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec, ApplyClusterRequest), Failure> {
-    let Input { spec, manifests, files, .. } = Input::read(&args.file, false, console)?;
+    let Input { spec, manifests, files, .. } = Input::read(&args.file, &args.dirs, false, console)?;
     let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),

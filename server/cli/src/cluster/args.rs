@@ -31,6 +31,9 @@ pub enum ClusterCommand {
         /// Cluster file; - for standard input
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
+        /// The directories with the files that it names.
+        #[command(flatten)]
+        dirs: super::gitops::SourceDirs,
     },
     /// Show what `apply` would change; exit with 0 for nothing, 1 for changes, and more for an error
     ///
@@ -291,6 +294,9 @@ pub struct ApplyArgs {
     /// Cluster file; - for standard input
     #[arg(short = 'f', long = "file", value_name = "FILE")]
     pub file: PathBuf,
+    /// The directories with the files that the cluster file names.
+    #[command(flatten)]
+    pub dirs: super::gitops::SourceDirs,
     /// Print the changes and the rollout plan without applying them
     #[arg(long)]
     pub dry_run: bool,
@@ -327,6 +333,9 @@ pub struct DiffArgs {
     /// Cluster file; - for standard input
     #[arg(short, long, value_name = "FILE")]
     pub file: PathBuf,
+    /// The directories with the files that the cluster file names.
+    #[command(flatten)]
+    pub dirs: super::gitops::SourceDirs,
 }
 
 /// Arguments of `muster join-command`.

@@ -1,7 +1,7 @@
 //! `muster cluster validate`, `export` and `schema`, and the reading of a cluster file with the files
 //! that it names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use muster_cluster::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_common::files::parent_dir;
@@ -14,6 +14,36 @@ use crate::command::pin::read_file;
 use crate::console::{Console, json_pretty, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
+
+/// The directories from which a cluster file may name local files.
+#[derive(Debug, Clone, clap::Args)]
+pub struct SourceDirs {
+    /// Let the cluster file name files and manifests in this directory, besides its own; can be repeated
+    #[arg(long, value_name = "DIR")]
+    allow_dir: Vec<PathBuf>,
+}
+
+impl SourceDirs {
+    /// Checks that each file that `spec` names is in `directory` or an allowed one, after resolving
+    /// symbolic links. Otherwise a cluster file's author could have any file of whoever applies it, such
+    /// as a key, delivered to the cluster.
+    fn check(&self, spec: &ClusterSpec, directory: &Path) -> Result<(), Failure> {
+        let resolve = |path: &Path| {
+            path.canonicalize().map_err(|error| Failure::new(Exit::Usage, format!("{}: {error}", path.display())))
+        };
+        let allowed = self.allow_dir.iter().map(PathBuf::as_path).chain([directory]);
+        let allowed: Vec<PathBuf> = allowed.map(resolve).collect::<Result<_, _>>()?;
+        // Reading reports a file that does not exist.
+        let is_outside = |source: &&String| {
+            directory.join(source).canonicalize().is_ok_and(|real| !allowed.iter().any(|root| real.starts_with(root)))
+        };
+        let mut sources = spec.files.iter().map(|file| &file.source).chain(spec.manifests.iter().flatten());
+        let Some(source) = sources.find(is_outside) else { return Ok(()) };
+        let message = plain(&format!("the cluster file names {source}, which is outside its directory"));
+        Err(Failure::new(Exit::Invalid, message)
+            .with_next("if the cluster may receive this file, name its directory with --allow-dir"))
+    }
+}
 
 /// A cluster file, and the content of the files that it names.
 pub(crate) struct Input {
@@ -28,10 +58,16 @@ pub(crate) struct Input {
 impl Input {
     /// Reads and validates the cluster file at `path`. With `skips_missing`, an entry of `files` whose
     /// source does not exist is only a warning, because a pull request is checked without secrets.
-    pub(crate) fn read(path: &Path, skips_missing: bool, console: &mut Console) -> Result<Self, Failure> {
+    pub(crate) fn read(
+        path: &Path,
+        dirs: &SourceDirs,
+        skips_missing: bool,
+        console: &mut Console,
+    ) -> Result<Self, Failure> {
         let text = muster_common::text::read(&read_file(path, file::BYTES_MAX, console)?).to_string();
         let name = if path.as_os_str() == "-" { "standard input".to_owned() } else { path.display().to_string() };
         let (spec, directory) = (file::read(&text, &name)?, parent_dir(path));
+        dirs.check(&spec, directory)?;
         let manifests = spec.manifests.as_ref().map(|paths| manifests::read(directory, paths, console)).transpose()?;
         for (one, other) in spec.duplicate_entries() {
             let (one, other) = (&one.name, &other.name);
@@ -43,8 +79,8 @@ impl Input {
 }
 
 /// Runs the checks of a new cluster that need no server.
-pub(crate) fn validate(path: &Path, console: &mut Console) -> Result<Exit, Failure> {
-    let Input { text, name, mut spec, manifests, .. } = Input::read(path, true, console)?;
+pub(crate) fn validate(path: &Path, dirs: &SourceDirs, console: &mut Console) -> Result<Exit, Failure> {
+    let Input { text, name, mut spec, manifests, .. } = Input::read(path, dirs, true, console)?;
     if spec.pools.is_empty() {
         spec.pools = Pool::one_per_role();
     }

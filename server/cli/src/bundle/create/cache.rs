@@ -12,14 +12,12 @@ use std::time::Duration;
 use indicatif::HumanBytes;
 
 use super::releases::Release;
-use super::{failed, has_digest};
+use super::{CHECKSUMS_BYTES_MAX, failed, has_digest};
 use crate::console::{Console, plain};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
-/// The size limit of a checksum file in bytes, which curl's output would otherwise not have.
-const CHECKSUMS_BYTES_MAX: &str = "1048576";
 
 /// A cache directory that this process has locked.
 pub(super) struct Cache {
@@ -61,17 +59,20 @@ impl Cache {
         unusable(&self.directory, error)
     }
 
-    /// Returns the path and SHA-256 of a release file that matches its published checksum. Resumes an
-    /// interrupted download.
+    /// Returns the path and SHA-256 of a release file that matches its pinned or published checksum.
+    /// Resumes an interrupted download.
     pub(super) fn download(&self, release: &Release, console: &mut Console) -> Result<(PathBuf, String), Failure> {
-        let Release { name, version, url, checksum_url } = release;
+        let Release { name, version, url, checksum_url, pinned } = release;
         let unavailable = |url: &str, why: String| {
             failed(format!("cannot download {url}: {why}")).with_next("check the version, the mirror and the network")
         };
-        let checksums = output(curl(checksum_url).args(["--max-filesize", CHECKSUMS_BYTES_MAX]));
-        let checksums = checksums.map_err(|why| unavailable(checksum_url, why))?;
-        let sha256 = release.checksum_in(&String::from_utf8_lossy(&checksums));
-        let sha256 = sha256.ok_or_else(|| failed(format!("{checksum_url} has no SHA-256 for {url}")))?;
+        let published = || {
+            let checksums = output(curl(checksum_url).args(["--max-filesize", &CHECKSUMS_BYTES_MAX.to_string()]));
+            let checksums = checksums.map_err(|why| unavailable(checksum_url, why))?;
+            let sha256 = release.checksum_in(&String::from_utf8_lossy(&checksums));
+            sha256.ok_or_else(|| failed(format!("{checksum_url} has no SHA-256 for {url}")))
+        };
+        let sha256 = pinned.clone().map_or_else(published, Ok)?;
         let path = self.directory.join(&sha256);
         if has_digest(&path, &sha256) {
             return Ok((path, sha256));
@@ -95,7 +96,8 @@ impl Cache {
             return Ok((path, sha256));
         }
         fs::remove_file(&path).map_err(|error| self.failure(&error))?;
-        let message = format!("{url} does not match its checksum in {checksum_url}");
+        let source = if pinned.is_some() { "the file of --checksums" } else { checksum_url };
+        let message = format!("{url} does not match its checksum in {source}");
         Err(Failure::new(Exit::Invalid, message).with_next("check the mirror, and any proxy on the way to it"))
     }
 }

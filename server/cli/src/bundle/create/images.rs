@@ -93,7 +93,7 @@ pub(super) struct RegistryMirror {
     registry: Option<String>,
     /// The mirror's host, with an optional port and path.
     location: String,
-    is_plain_http: bool,
+    pub(super) is_plain_http: bool,
 }
 
 impl RegistryMirror {
@@ -110,7 +110,7 @@ impl RegistryMirror {
 pub(super) fn read_inputs(args: &Args, console: &mut Console) -> Result<(ClusterSpec, Vec<Reference>), Failure> {
     let (mut spec, mut files, mut images) = (ClusterSpec::default(), Vec::new(), args.image.clone());
     if let Some(path) = &args.cluster_file {
-        let input = Input::read(path, true, console)?;
+        let input = Input::read(path, &args.dirs, true, console)?;
         (spec, files) = (input.spec, input.manifests.unwrap_or_default().files);
     }
     for path in &args.manifest {

@@ -4,7 +4,7 @@ use clap::ValueEnum as _;
 use muster_cluster::{artifact, release::parse_version};
 
 use super::{Architecture, Args, failed};
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 
 /// The default containerd, from the long-term support series.
 pub(super) const CONTAINERD_VERSION: &str = "2.3.4";
@@ -21,6 +21,8 @@ pub(super) struct Release {
     pub(super) version: String,
     pub(super) url: String,
     pub(super) checksum_url: String,
+    /// The SHA-256 that the user expects, which replaces the one at `checksum_url`.
+    pub(super) pinned: Option<String>,
 }
 
 impl Release {
@@ -32,7 +34,7 @@ impl Release {
         let github = |name, project: &str, version: &str, file: &str, checksums: &str| {
             let base = format!("{}/{project}/releases/download/v{version}", args.github_mirror);
             let (url, checksum_url) = (format!("{base}/{file}"), format!("{base}/{checksums}"));
-            Self { name, version: format!("v{version}"), url, checksum_url }
+            Self { name, version: format!("v{version}"), url, checksum_url, pinned: None }
         };
         let mut all = Vec::from(["kubeadm", "kubelet", "kubectl"].map(|name| Self::kubernetes(name, args.arch, args)));
         let file = format!("crictl-v{crictl}-linux-{arch}.tar.gz");
@@ -62,7 +64,18 @@ impl Release {
     fn kubernetes(name: &'static str, arch: Architecture, args: &Args) -> Self {
         let version = args.kubernetes.to_string();
         let url = format!("{}/release/{version}/bin/linux/{}/{name}", args.kubernetes_mirror, arch.go_name());
-        Self { name, version, checksum_url: format!("{url}.sha256"), url }
+        Self { name, version, checksum_url: format!("{url}.sha256"), url, pinned: None }
+    }
+
+    /// Takes the release's SHA-256 from the output of `sha256sum`. The line with the longest name that
+    /// ends the release's URL applies, such as `arm64/kubeadm` before `kubeadm`.
+    pub(super) fn pin(&mut self, checksums: &str) -> Result<(), Failure> {
+        let lines = checksums.lines().filter_map(|line| line.trim().split_once(' '));
+        let lines = lines.map(|(digest, name)| (digest.to_ascii_lowercase(), name.trim_start_matches([' ', '*'])));
+        let own = lines.filter(|(digest, name)| artifact::is_sha256(digest) && self.url.ends_with(&format!("/{name}")));
+        let missing = || Failure::new(Exit::Invalid, format!("the file of --checksums has no line for {}", self.url));
+        self.pinned = Some(own.max_by_key(|(_, name)| name.len()).ok_or_else(missing)?.0);
+        Ok(())
     }
 
     /// Returns the release's SHA-256 from its checksum file, which holds either only a digest, or the

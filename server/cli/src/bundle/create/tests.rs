@@ -61,6 +61,23 @@ fn checksum_is_read_from_each_published_format() {
 }
 
 #[test]
+fn mirror_without_tls_needs_the_flag() {
+    for option in ["--kubernetes-mirror", "--github-mirror", "--registry-mirror"] {
+        let is_accepted = |rest: &str| parse(&format!("v1.34.3 {option} {rest}")).unwrap().check_mirrors().is_ok();
+        assert_eq!(["https://m", "http://m", "http://m --allow-http"].map(is_accepted), [true, false, true]);
+    }
+}
+
+#[test]
+fn pinned_checksum_comes_from_the_most_specific_line_and_must_exist() {
+    let mut all = Release::all(&parse("v1.34.3 --arch arm64").unwrap());
+    let [own, other] = ["own", "other"].map(sha256);
+    let text = format!("{own} *arm64/kubeadm\r\n{other}  kubeadm\n{other}  amd64/kubelet\n{other}  let\n{other}\n");
+    assert!(all[0].pin(&text).is_ok() && all[0].pinned == Some(own));
+    assert!(all[1].pin(&text).unwrap_err().message.ends_with("/arm64/kubelet"));
+}
+
+#[test]
 fn invalid_options_are_refused_with_advice() {
     for (line, advice) in [
         ("1.34.3", "write it like v1"),
