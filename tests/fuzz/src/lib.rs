@@ -5,6 +5,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a target reports a failure")]
 
+mod replicas;
+
 use std::fs;
 use std::io::Cursor;
 
@@ -27,7 +29,8 @@ use sha2::{Digest as _, Sha256};
 pub type Target = fn(&[u8]) -> bool;
 
 /// All fuzz targets, by name.
-pub const TARGETS: [(&str, Target); 10] = [
+pub const TARGETS: [(&str, Target); 11] = [
+    ("agent-messages", replicas::agent_messages),
     ("backup", backup),
     ("cluster-file", |bytes| cluster(&String::from_utf8_lossy(bytes))),
     ("dmi", dmi),
@@ -104,7 +107,7 @@ fn kubeconfig(text: &str) -> bool {
 }
 
 /// Fuzzes the cluster spec parsers: the cluster file, the JSON wire form and kubeadm configuration
-/// files.
+/// files. A valid spec is then applied to two replicas.
 fn cluster(text: &str) -> bool {
     let read = if kubeadm_file::is_kubeadm_file(text) {
         accepted(kubeadm_file::read(text)).map(|read| read.spec)
@@ -114,6 +117,7 @@ fn cluster(text: &str) -> bool {
     let Some(mut spec) = read.filter(|spec| cluster_spec::faults(spec).is_empty()) else { return false };
     spec.complete();
     ClusterSpec::from_json(&spec.to_json().to_string()).expect("what is stored can be read again");
+    replicas::apply_spec(&spec);
     file::write(&spec).is_ok()
 }
 
