@@ -30,7 +30,7 @@ lay_out() { # FOLDER: stages the file trees of both packages
   deploy/boot/build.sh "$root/usr/lib/muster/boot" "$BIN/muster-agent"
   completions muster
   documents muster
-  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/{*.md,*.png,*/*.md} examples/{*.*,*/*}; do
+  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/{*.md,*.png,*/*.md} examples/{*.*,*/*.*,*/*/*}; do
     put 644 "$page" "usr/share/doc/muster/$page"
   done
   chmod 755 "$root"/usr/share/doc/muster/examples/{client.py,pipeline.sh}

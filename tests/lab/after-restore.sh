@@ -97,6 +97,7 @@ test_repair() {
   check_eventually 120 "Muster reports the edit" 1 count '^Drifted True' conditions
   check_eventually 120 "Muster has lost the API" 1 count '^APIAccess False' conditions
   check_succeeds "the repair is accepted" apply_file --yes --overwrite-drift --now
+  [ "$STATUS" = 0 ]
   check_succeeds "the cluster recovers" wait_until_ready
   check "the API server has its flag back" "$(flag_of n1 kube-apiserver allow-privileged)" true
   check_no_drift
@@ -107,8 +108,9 @@ test_reboot() {
   boot=$(boot_id n1)
   node exec n1 sh -ec 'systemctl stop kubelet; pkill -KILL -x kube-apiserver'
   check_eventually 120 "Muster has lost the API" 1 count '^APIAccess False' conditions
-  is_refused() { { muster node reboot n1 --yes 2>&1 || true; } | grep -F -- --force; }
-  check_succeeds "a reboot that stops the only etcd member needs --force" retry 90 is_refused
+  check_eventually 60 "the agent reports the outage" yes describe_matches n1 'kube-apiserver is stopped'
+  check_fails "a reboot that stops the only etcd member is refused" muster node reboot n1 --yes
+  check_output 'add --force'
   check_succeeds "it is accepted with --force" muster node reboot n1 --force --yes
   check_eventually 180 "the machine reboots" yes has_rebooted n1 "$boot"
   check_succeeds "the cluster recovers" wait_until_ready

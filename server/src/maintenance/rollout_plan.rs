@@ -163,7 +163,7 @@ impl<'a> Inputs<'a> {
 
     /// Checks whether the rollout first repairs the control plane `node`.
     fn repairs(&self, node: &Node) -> bool {
-        self.request.options.overwrite_drift && node.attached.is_some() && node.may_need_repair()
+        self.request.options.overwrite_drift && node.attached.is_some() && node.may_need_repair(self.cluster)
     }
 
     /// Checks whether the request gives no node a version or settings that were not requested before.

@@ -258,7 +258,9 @@ impl WaitFormatter<'_> {
         let blocker = self.state.blocker(node, JobKind::RepairControlPlane, true).map(|it| it.to_string());
         let quorum =
             || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.asked.as_ref()?)?.to_string());
-        let why = blocker.or_else(quorum).unwrap_or_else(|| "control planes are repaired one at a time".to_owned());
+        let why = blocker
+            .or_else(quorum)
+            .unwrap_or_else(|| "a control plane is being repaired, or has just restarted".to_owned());
         format!("{} waits: {why}", node.label())
     }
 

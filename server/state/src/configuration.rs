@@ -258,7 +258,9 @@ impl State {
         }
         let has_drift = || {
             !configuration.config_map_drift.is_empty()
-                || self.nodes_of(&cluster.id).any(|node| !node.local_changes().is_empty() || node.may_need_repair())
+                || self
+                    .nodes_of(&cluster.id)
+                    .any(|node| !node.local_changes().is_empty() || node.may_need_repair(cluster))
         };
         let is_due = self.outdated_nodes(cluster, &configuration.published).next().is_some();
         Vec::from_iter((is_due || (overwrite_drift && has_drift())).then_some(configuration.published.number))

@@ -3,10 +3,10 @@
 use muster_state::{
     Command, CommandEnvelope, JobId, NodeId, Reason, Refusal, Reply, Request, State,
     command::{
-        AdoptNode, ApproveNode, CancelJob, ControlMaintenance, DeleteCluster, DenyNode, Enrol, LockNode, MaintainNodes,
-        MaintenanceAction, NodeAction, RecordHello, RemoveNode, RemovePendingNodes, RenewCertificates,
-        RenewEnrolmentToken, RestoreCluster, RestoreMachine, RetryNode, RevokeToken, SetCredentials, StartRemoval,
-        SubmitJob, UnlockNode, UpdateCluster, WipeDisk,
+        AcceptEtcdData, AdoptNode, ApproveNode, CancelJob, ControlMaintenance, DeleteCluster, DenyNode, Enrol,
+        LockNode, MaintainNodes, MaintenanceAction, NodeAction, RecordHello, RemoveNode, RemovePendingNodes,
+        RenewCertificates, RenewEnrolmentToken, RestoreCluster, RestoreMachine, RetryNode, RevokeToken, SetCredentials,
+        StartRemoval, SubmitJob, UnlockNode, UpdateCluster, WipeDisk,
     },
     csr::CsrDecision,
     facts::Facts,
@@ -120,6 +120,8 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         SetCredentials { cluster: cluster(), credentials: world::credentials(1) }.into(),
         RenewCertificates { cluster: cluster(), force: true }.into(),
         ControlMaintenance { cluster: cluster(), action: MaintenanceAction::Pause }.into(),
+        AcceptEtcdData { cluster: cluster() }.into(),
+        crate::snapshots::pin(1).into(),
         world::token("new", "c1", "workers", None, 1).into(),
         RevokeToken { id: "t-pending".into() }.into(),
         RenewEnrolmentToken { id: "t-pending".into(), ttl_ms: 2 * DAY_MS }.into(),

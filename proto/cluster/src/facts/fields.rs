@@ -6,6 +6,7 @@ use super::{Dropped, Finding};
 use crate::certificates::CertificateValidity;
 use crate::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
 use crate::configuration::difference::Difference;
+use crate::configuration::encryption::KeyFingerprint;
 use crate::document::INTEGER_MAX;
 use crate::install::disk::Disk;
 

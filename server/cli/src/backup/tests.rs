@@ -106,7 +106,7 @@ async fn backup_is_readable_only_by_its_owner_and_verifies_with_its_key() {
     assert_eq!(BackupKey::recorded_pin(&fixture.path("key")).unwrap(), Some(root_pin()));
     let (outcome, written) = fixture.verify("backup verify FILE --key-file KEY").await;
     assert_eq!(outcome, Ok(Exit::Done));
-    assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 5 secrets"), "{}", written.out());
+    assert!(written.out().contains("and decrypted: 1 clusters, 0 nodes, 6 secrets"), "{}", written.out());
 }
 
 #[tokio::test]

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{claim, condition::NodeCondition};
+use muster_cluster::{
+    claim,
+    condition::{ClusterCondition, NodeCondition},
+};
 use muster_proto::admin::v1::{
     Node, manifests_status::State as Manifests, node::HealthProblem, node_maintenance::Step,
 };
@@ -130,8 +133,19 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
             (in_phase_s(known, node) >= grace_s).then_some(Kind::NoNetworkPlugin)
         }
         (Phase::Ready | Phase::Denied, _) => None,
+        (Phase::WaitingForToken, _) if waits_for_cluster_file(known, node) => {
+            (in_phase_s(known, node) >= API_LAG_S).then_some(Kind::Stuck)
+        }
         _ => (in_phase_s(known, node) > STUCK_S).then_some(Kind::Stuck),
     }
+}
+
+/// Checks whether `node` is a control plane whose join may be held until a user applies a cluster file.
+fn waits_for_cluster_file(known: &FleetView<'_>, node: &Node) -> bool {
+    let own = known.clusters.iter().find(|cluster| show::cluster_name(cluster) == node.cluster);
+    let applied = own.and_then(|it| show::find_condition(&it.conditions, ClusterCondition::ConfigurationApplied));
+    node.role == muster_cluster::Role::ControlPlane.word()
+        && applied.is_some_and(|it| ["RolloutCancelled", "Restored", "NodesAhead"].contains(&it.reason.as_str()))
 }
 
 fn is_node_deleted(node: &Node) -> bool {

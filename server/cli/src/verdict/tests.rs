@@ -90,6 +90,18 @@ fn disconnected_machine_needs_attention_after_five_minutes() {
 }
 
 #[test]
+fn control_plane_that_waits_for_a_cluster_file_is_reported_at_once() {
+    let node = Node { role: "control-plane".into(), phase: Phase::WaitingForToken.into(), ..mk_pool(1, &[]).remove(0) };
+    let node = Node { phase_since: ago(30), ..node };
+    for (reason, is_reported) in [("RollingOut", false), ("RolloutCancelled", true)] {
+        let conditions = mk_conditions(&[mk_condition("ConfigurationApplied", ConditionStatus::False, reason, &[])]);
+        let cluster = Cluster { id: "prod".into(), conditions, ..Cluster::default() };
+        let known = FleetView { nodes: vec![&node], clusters: vec![&cluster], now: noon(), ..FleetView::default() };
+        assert_eq!(Verdict::evaluate(&known).problems.iter().any(|it| it.kind == Kind::Stuck), is_reported);
+    }
+}
+
+#[test]
 fn fleet_without_leader_is_not_reported_healthy() {
     let mut status = mk_status();
     status.servers[0].set_state(State::Unknown);

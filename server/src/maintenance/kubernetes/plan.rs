@@ -6,7 +6,7 @@ use muster_cluster::configuration::encryption::Key;
 use muster_state::{
     ClusterId,
     command::{KeyCheck, RecordAutomaticPlan, StartRollout},
-    record::{Cluster, Node},
+    record::Cluster,
 };
 
 use super::{encryption::check_unused, preflight::check_upgrade};
@@ -41,8 +41,9 @@ pub(crate) async fn inspect_and_plan(
     if plan.disruptive {
         let downloads = Box::pin(download_check::run(server, &cluster.id, &cluster.spec, &request.releases));
         let (inspection, downloads) = tokio::join!(Box::pin(check_upgrade(server, &cluster.id)), downloads);
-        if let Some(record) = server.store.read(|state| Some(state.clusters.get(&cluster.id)?.maintenance.clone())) {
-            cluster.maintenance = record;
+        let stored = |it: &Cluster| (it.maintenance.clone(), it.link.clone());
+        if let Some(stored) = server.store.read(|state| state.clusters.get(&cluster.id).map(stored)) {
+            (cluster.maintenance, cluster.link) = stored;
         }
         plan = build(&cluster);
         if let Err(why) = inspection {
@@ -50,7 +51,10 @@ pub(crate) async fn inspect_and_plan(
             plan.blockers.retain(|blocker| blocker != rollout_plan::NOT_INSPECTED);
             if plan.is_repair {
                 plan.warnings.push(format!("{problem}. The steps after the repair wait for the API"));
-            } else if server.store.read(|state| state.control_planes(&cluster.id).any(Node::may_need_repair)) {
+            } else if server
+                .store
+                .read(|state| state.control_planes(&cluster.id).any(|it| it.may_need_repair(&cluster)))
+            {
                 plan.blockers.push(format!(
                     "{problem}. If a local change has stopped it, first apply the unchanged file with --overwrite-drift"
                 ));

@@ -23,8 +23,10 @@ impl Node {
 
     /// Checks whether a local change may be why one of this control plane's components is down. A
     /// missing manifest is not reported as drift, so any stopped component counts.
-    pub fn may_need_repair(&self) -> bool {
-        let is_unready = self.preflight.as_ref().is_some_and(|report| !report.unready_pods.is_empty());
+    pub fn may_need_repair(&self, cluster: &Cluster) -> bool {
+        // The leader may notice an outage before the agent reports it.
+        let is_unready =
+            !cluster.is_connected() || self.preflight.as_ref().is_some_and(|report| !report.unready_pods.is_empty());
         self.is_control_plane()
             && self.maintenance.removal.is_none()
             && (!self.stopped_pods().is_empty() || (is_unready && !self.local_changes().is_empty()))
@@ -71,8 +73,8 @@ impl State {
         // For a few seconds after a restart, reports still show its downtime.
         let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS
             || self.control_planes(&cluster.id).any(|it| it.has_done(rollout, JobKind::RepairControlPlane));
-        let is_due = is_settled && node.may_need_repair() && !node.has_done(rollout, JobKind::RepairControlPlane);
-        is_due.then(|| (Recovery::Repair, is_hindered(JobKind::RepairControlPlane)))
+        let is_due = node.may_need_repair(cluster) && !node.has_done(rollout, JobKind::RepairControlPlane);
+        is_due.then(|| (Recovery::Repair, !is_settled || is_hindered(JobKind::RepairControlPlane)))
     }
 }
 

@@ -30,6 +30,8 @@ impl State {
             Command::RenewCertificates(it) => cluster(&it.cluster),
             Command::StartRollout(it) => cluster(&it.cluster),
             Command::ControlMaintenance(it) => cluster(&it.cluster),
+            Command::AcceptEtcdData(it) => cluster(&it.cluster),
+            Command::PinSnapshot(it) => cluster(&it.cluster),
             Command::ReleaseLock(it) => cluster(&it.cluster),
             Command::CreateEnrolmentToken(it) => cluster(&it.cluster),
             Command::RevokeToken(it) => scope.includes_token(self, &it.id),

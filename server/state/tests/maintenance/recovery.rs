@@ -1,5 +1,6 @@
 //! Tests of repairing and rebooting control planes that are down.
 
+use muster_cluster::configuration::difference::Difference;
 use muster_state::{maintenance::record::RolloutOptions, record::LinkCondition};
 
 use super::configuration::{configured, with_verbosity};
@@ -37,6 +38,10 @@ fn overwriting_drift_repairs_every_stopped_control_plane_one_at_a_time_without_t
     fleet.advance();
     assert_eq!((open_jobs(&fleet), fleet.waits()), (vec![], vec![Wait::Paused]));
     fleet.world.done(steer(MaintenanceAction::Resume));
+    fleet.world.state.clusters.get_mut(&"c1".into()).unwrap().maintenance.gate.restarted_ms = fleet.world.now_ms;
+    fleet.advance();
+    assert_eq!(open_jobs(&fleet), [], "no job that needs the API starts while a restart may explain the outage");
+    fleet.world.now_ms += 30_000;
     for machine in 1..=3 {
         fleet.advance();
         fleet.advance();
@@ -46,6 +51,29 @@ fn overwriting_drift_repairs_every_stopped_control_plane_one_at_a_time_without_t
     }
     fleet.advance();
     assert_eq!(open_jobs(&fleet), [], "a repair that did not help is not repeated");
+}
+
+#[test]
+fn repeating_the_request_repairs_a_control_plane_whose_job_has_failed() {
+    let mut fleet = without_api();
+    let request =
+        StartRollout { options: RolloutOptions { overwrite_drift: true, ..Default::default() }, ..upgrade(&[]) };
+    for _ in 0..2 {
+        fleet.world.done(request.clone());
+        let job = fleet.run_until(|job| job.node == id(1) && job.kind == RepairControlPlane).unwrap();
+        fleet.end(&job, failed("no space"));
+        fleet.world.now_ms += 30_000;
+    }
+}
+
+#[test]
+fn edited_control_plane_is_repaired_before_its_agent_reports_the_outage() {
+    let mut fleet = configured();
+    fleet.world.done(link(LinkCondition::Connected, ""));
+    fleet.send_hello(&id(1), OLD, |it| it.preflight.drift = vec![Difference::of_file("/etc/kubernetes/audit.yaml")]);
+    assert!(!fleet.world.node(&id(1)).may_need_repair(fleet.cluster()));
+    fleet.world.done(link(LinkCondition::Unreachable, "refused"));
+    assert_eq!([1, 2].map(|it| fleet.world.node(&id(it)).may_need_repair(fleet.cluster())), [true, false]);
 }
 
 #[test]

@@ -5,6 +5,8 @@ use super::*;
 use crate::instruction::JobKind::RepairControlPlane;
 use crate::kubeadm::control_plane::{API, Pod, SCHEDULER};
 
+type Damage = fn(&Scripted);
+
 /// Returns a control plane with encryption keys, whose API no longer answers, and its generation.
 async fn mk_applied() -> (Arc<Scripted>, Generation) {
     let ((host, _), generation) = (mk_adopted(), Generation::with_keys(1, &["identity", "a"]));
@@ -26,7 +28,7 @@ fn stop(host: &Scripted, pod: Pod) {
 
 #[tokio::test(start_paused = true)]
 async fn repair_restores_a_misspelt_invalid_or_missing_file_of_a_stopped_component() {
-    let damages: [fn(&Scripted); 4] = [
+    let damages: [Damage; 4] = [
         |host| edit(host, &API.manifest(), "provider-config", "provider-confg"),
         |host| edit(host, &API.manifest(), "{", "]"),
         |host| drop(host.world().files.remove(&API.manifest())),
@@ -56,7 +58,7 @@ async fn repair_leaves_the_local_changes_of_running_components() {
 
 #[tokio::test(start_paused = true)]
 async fn repair_removes_no_key_and_returns_to_no_other_etcd_data_or_minor_version() {
-    let damages: [(fn(&Scripted), Pod, &str); 3] = [
+    let damages: [(Damage, Pod, &str); 3] = [
         (|host| host.world().write(KEYS, &mk_keys(&["b", "identity", "a"])), API, "could no longer read"),
         (|host| edit(host, &ETCD.manifest(), "3.5.21", "3.6.5"), ETCD, "later minor version"),
         (|host| edit(host, &ETCD.manifest(), "\"name\"", "\"command\":[\"--data-dir=/new\"],\"name\""), ETCD, "/new"),

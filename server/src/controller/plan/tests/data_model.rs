@@ -30,7 +30,7 @@ const VERSION: &str = "v1.36.2";
 const CONTROL_PLANES: usize = 3;
 const MACHINES: usize = CONTROL_PLANES + 1;
 /// The number of random histories, unless `PROPTEST_CASES` asks for new ones.
-const CASES: u32 = 12;
+const CASES: u32 = 24;
 const PROPTEST_DEFAULT_CASES: u32 = 256;
 
 #[derive(Clone)]
@@ -127,8 +127,7 @@ impl Model {
 
     fn check(&self) {
         assert!(self.machines.iter().all(|it| it.can_read(&self.data)), "objects are unreadable: {}", self.describe());
-        // A disconnected agent cannot report what it has just done.
-        let differs = |it: &Machine| it.is_connected && it.is_running && !it.has(&self.accepted);
+        let differs = |it: &Machine| self.world.state.nodes[&it.id].has_joined() && !it.has(&self.accepted);
         assert!(!self.machines.iter().any(differs) || !self.is_applied(), "false success: {}", self.describe());
     }
 
@@ -196,13 +195,13 @@ fn other_content_with_the_number_of_a_lost_generation_is_rolled_out() {
 #[test]
 fn snapshot_from_before_a_rotation_is_restored_with_its_keys_and_todays_cordons() {
     let before = [Op::Drain(CONTROL_PLANES), Op::Settle, Op::Snapshot, Op::Uncordon(CONTROL_PLANES)];
-    let model = run(&[&before[..], &ADD_KEY, &REMOVE_KEY, &[Op::RestoreCluster(0), Op::Settle]].concat());
+    let model = run(&[&before[..], &ADD_KEY, &REMOVE_KEY, &[Op::RestoreCluster(usize::MAX), Op::Settle]].concat());
     assert!(model.machines.iter().all(|it| it.is_running && it.has(&model.files[0])), "{}", model.describe());
     assert!(model.data.cordons.is_empty());
 }
 
 fn any_ops() -> impl Strategy<Value = Vec<Op>> {
-    let (machine, earlier) = (|| 0..MACHINES, || 0..8_usize);
+    let (machine, earlier) = (|| 0..MACHINES, || 0..4_usize);
     let edit = prop_oneof![
         3 => Just(Edit::AddKey),
         3 => Just(Edit::RemoveKey),

@@ -149,15 +149,8 @@ impl StartRollout {
 
     fn update_options(self, state: &mut State) {
         let id = &self.cluster;
-        // A repeated request repairs a control plane that has gone down again.
-        for node in state
-            .control_planes(id)
-            .filter(|_| self.options.overwrite_drift)
-            .map(|it| it.id.clone())
-            .collect::<Vec<NodeId>>()
-        {
-            let done = state.nodes.get_mut(&node).map(|node| &mut node.maintenance.done);
-            done.into_iter().for_each(|done| done.retain(|kind| *kind != JobKind::RepairControlPlane));
+        if self.options.overwrite_drift {
+            repeat_repairs(state, id);
         }
         let Some(running) = state.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
         let options = self.options.or(&running.options);
@@ -185,6 +178,21 @@ impl StartRollout {
         let target = releases.unwrap_or_else(msg::cluster_file_settings);
         msg::concat(&target, &self.options.overwrite_drift.then(msg::overwriting_drift))
     }
+}
+
+/// Lets the running rollout repair the control planes that are down, also after an earlier repair or a
+/// failed job.
+fn repeat_repairs(state: &mut State, id: &ClusterId) {
+    let Ok(cluster) = state.cluster(id) else { return };
+    let down = state.control_planes(id).filter(|node| node.may_need_repair(cluster));
+    for id in down.map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+        let Some(node) = state.nodes.get_mut(&id) else { continue };
+        node.maintenance.done.retain(|kind| *kind != JobKind::RepairControlPlane);
+        if node.maintenance.failure.is_some() {
+            state.retry_maintenance(&id);
+        }
+    }
+    state.record_maintenance_progress(id);
 }
 
 /// Ends the cluster's running rollout, if any, so that a new one can take its place.

@@ -29,7 +29,8 @@ pub(super) struct ClusterFile {
 impl ClusterFile {
     /// Returns what a node gets from a generation with these settings and files.
     pub(super) fn of(settings: &Settings, contents: &Contents) -> Self {
-        let verbosity = settings.cluster["apiServer"]["extraArgs"][0]["value"].as_str();
+        let mut flags = settings.cluster["apiServer"]["extraArgs"].as_array().unwrap().iter();
+        let verbosity = flags.find(|flag| flag["name"] == "v").unwrap()["value"].as_str();
         Self {
             encryption: contents[PATH].to_string(),
             verbosity: verbosity.unwrap().parse().unwrap(),

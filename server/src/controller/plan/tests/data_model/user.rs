@@ -7,7 +7,7 @@ use muster_state::{
         ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, RecordDisconnection, RecordServer,
         RecordSnapshotCopies, RestoreCluster, StartRollout, UpdateCluster,
     },
-    record::StreamEnd,
+    record::{ServerUrls, StreamEnd},
     testing::mk_state,
     version,
 };
@@ -57,9 +57,9 @@ pub(super) enum Op {
     Settle,
 }
 
-/// Returns the item at `at`, wrapping around.
-fn pick<T>(items: &[T], at: usize) -> Option<&T> {
-    items.get(at.checked_rem(items.len())?)
+/// Returns the item that is `age` places before the last, or the first if there are too few.
+fn pick<T>(items: &[T], age: usize) -> Option<&T> {
+    items.iter().rev().nth(age).or(items.first())
 }
 
 impl Model {
@@ -94,6 +94,8 @@ impl Model {
                 self.propose(RestoreCluster { cluster, snapshot, machines: Vec::new(), powered_off: BTreeSet::new() });
             }
             Op::RestoreByHand(at) => self.restore_by_hand(at),
+            // The model has no agent that notices whether its machine has joined.
+            Op::Backup | Op::RestoreFleet if !self.has_all_members() => {}
             Op::Backup => self.backup = Some((self.world.state.clone(), self.accepted.clone())),
             Op::RestoreFleet => self.restore_fleet(),
             Op::Disconnect(at) => {
@@ -107,6 +109,11 @@ impl Model {
             Op::Settle => self.settle(),
         }
         self.check();
+    }
+
+    fn has_all_members(&self) -> bool {
+        let has_joined = |it: &Machine| it.is_running && self.world.state.nodes[&it.id].has_joined();
+        self.machines.iter().all(has_joined) && !self.cluster().is_restoring()
     }
 
     fn edit(&mut self, edit: Edit) -> ClusterFile {
@@ -162,7 +169,7 @@ impl Model {
         // Nothing can protect data that is replaced in the seconds between a scan and the job that follows it.
         let is_quiet = self.cluster().maintenance.running().is_none() || self.cluster().maintenance.paused;
         let is_quiet = is_quiet && self.world.state.nodes.values().all(|node| node.open_jobs().next().is_none());
-        let is_quiet = is_quiet && self.machines.iter().all(|it| it.is_running);
+        let is_quiet = is_quiet && self.has_all_members();
         if let Some(data) = snapshot.filter(|data| is_quiet && self.machines.iter().all(|it| it.can_read(data))) {
             self.data.objects = data.objects.clone();
             self.world.now_ms += 60_000;
@@ -171,28 +178,29 @@ impl Model {
 
     /// Registers the fleet's only server, which stores every snapshot.
     pub(super) fn start_server(&mut self) {
-        assert!(self.propose(RecordServer {
+        // The model has one data key, which a real restore would replace.
+        self.world.state.fleet = mk_state().fleet;
+        let url = |port: u16| vec![format!("https://192.0.2.1:{port}")];
+        let server = RecordServer {
             server: 1,
             key: Digest([1; 32]),
             sealing_key: Bytes(vec![1; 32]),
             address: "192.0.2.1:9446".into(),
-            urls: Default::default(),
-            version: "0".into(),
+            urls: ServerUrls { enrolment: url(9443), nodes: url(9444), users: url(9445) },
+            version: "0.1.0".into(),
             knows: version::newest(),
             generation: 1,
-        }));
+        };
+        self.world.state.apply_command(self.world.now_ms, server).unwrap();
         let copies = self.snapshots.keys().map(|id| (id.clone(), true)).collect();
         self.propose(RecordSnapshotCopies { server: 1, copies });
     }
 
     fn restore_fleet(&mut self) {
-        let Some((mut state, accepted)) = self.backup.clone() else { return };
+        let Some((state, accepted)) = self.backup.clone() else { return };
         let (intermediates, keys, wrapped) = Default::default();
         let new = NewFleet { fleet: "new".into(), intermediates, keys, epoch: 2, wrapped, now_ms: self.world.now_ms };
-        // The model keeps one data key, so it needs a fleet record only during the restore.
-        state.fleet = mk_state().fleet;
         self.world.state = state.restore_as_new(new, |_, secret| Ok::<_, String>(secret.clone())).unwrap();
-        self.world.state.fleet = None;
         self.world.attached.clear();
         self.accepted = accepted;
         self.start_server();
