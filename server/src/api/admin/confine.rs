@@ -12,7 +12,7 @@ use tonic::{Request, Status};
 use super::resolve;
 use crate::{
     api::{caller, status::operation_status},
-    context::{OperationError, Server},
+    context::{NotAVoter, OperationError, Server},
 };
 
 type Outcome = Result<(), OperationError>;
@@ -27,7 +27,9 @@ pub(crate) fn scope<T>(server: &Server, request: &Request<T>) -> Result<UserScop
 pub(crate) fn confine<T: Confine>(server: &Server, mut request: Request<T>) -> Result<Request<T>, Status> {
     let scope = &scope(server, &request)?;
     if !scope.is_fleet() {
-        server.store.read(|state| request.get_mut().confine(&Within { state, scope })).map_err(operation_status)?;
+        let confined = server.store.read(|state| request.get_mut().confine(&Within { state, scope }));
+        // A learner's state may lack the user or the resource, so the client must try a voter.
+        confined.map_err(|error| operation_status(if server.store.is_voter() { error } else { NotAVoter.into() }))?;
     }
     Ok(request)
 }
