@@ -2,9 +2,11 @@
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 use muster_common::files;
+use tokio::time::{Instant, sleep};
 
 use super::image::Image;
 use super::recovery::BINDING_FILE;
@@ -16,6 +18,10 @@ use crate::host::{Exit, Host, Machine};
 use crate::report::JobResult;
 use crate::settings::FileSettings;
 
+/// How long the installed system's mount and loop device may stay busy after their last use.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
+/// The interval between attempts to release them.
+const RELEASE_INTERVAL: Duration = Duration::from_millis(100);
 /// The state directory that the agent's systemd unit uses.
 const STATE_DIR: &str = "/var/lib/muster-agent";
 const UNITS: &str = "/etc/systemd/system";
@@ -165,11 +171,22 @@ impl Installer<'_> {
     /// process. The disk must hold this machine's unfinished installation.
     pub(super) async fn release(&self, target: &Target) -> Result<(), JobResult> {
         let root = self.scratch("root");
-        if self.host.is_nonempty_dir(&root) {
-            self.tool("umount", &[&root]).await?;
+        // A child process holds the agent's open files until it calls exec, which keeps the mount busy. The
+        // kernel likewise detaches a loop device only after its last user has closed it.
+        let deadline = Instant::now() + RELEASE_TIMEOUT;
+        while self.host.is_nonempty_dir(&root) {
+            let output = self.call("umount", &[&root], "").await?;
+            if !matches!(output.exit, Exit::Code(Some(1..))) || Instant::now() >= deadline {
+                succeeded("umount", output)?;
+                break;
+            }
+            sleep(RELEASE_INTERVAL).await;
         }
         for device in self.loop_devices(target).await? {
             self.tool("losetup", &["--detach", &device]).await?;
+        }
+        while Instant::now() < deadline && !self.loop_devices(target).await?.is_empty() {
+            sleep(RELEASE_INTERVAL).await;
         }
         Ok(())
     }
