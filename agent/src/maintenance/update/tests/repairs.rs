@@ -71,3 +71,44 @@ async fn repair_removes_no_key_and_returns_to_no_other_etcd_data_or_minor_versio
         assert!(failure.message.contains(words) && take_signals(&host).is_empty(), "{failure:?}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn repair_completes_after_a_crash_or_power_loss_at_any_point() {
+    for (changes, is_power_cut) in (0..).flat_map(|changes| [(changes, false), (changes, true)]) {
+        let (host, generation) = mk_applied().await;
+        let before = host.world().file(&API.manifest());
+        edit(&host, &API.manifest(), "provider-config", "provider-confg");
+        stop(&host, API);
+        host.world().crashes_on = Some("provider-confg");
+        host.world().changes_until_crash = Some(changes);
+        drop(generation.run(&host, RepairControlPlane).await);
+        if host.world().changes_until_crash.take() != Some(0) {
+            assert!(changes > 3);
+            return;
+        }
+        if is_power_cut {
+            host.world().files.retain(|path, _| !path.starts_with("/run/"));
+            host.world().running.clear();
+            host.world().start_kubelet();
+        }
+        generation.run(&host, RepairControlPlane).await.unwrap();
+        let world = host.world();
+        assert_eq!(world.file(&API.manifest()), before, "{changes} {is_power_cut}");
+        assert!(world.kubelet.is_some() && world.running.contains_key(API.name), "{changes} {is_power_cut}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn repair_restarts_a_running_etcd_member_that_the_quorum_needs_only_if_forced() {
+    let (host, generation) = mk_applied().await;
+    let before = host.world().file(&ETCD.manifest());
+    edit(&host, &ETCD.manifest(), "\"name\"", "\"command\":[\"--heartbeat-interval=1\"],\"name\"");
+    host.world().lacks_quorum = true;
+    host.world().api_ready_at = Some(tokio::time::Instant::now() + std::time::Duration::from_secs(3600));
+    let failure = generation.run(&host, RepairControlPlane).await.unwrap_err();
+    assert!(failure.message.contains("--force") && take_signals(&host).is_empty(), "{failure:?}");
+
+    Generation { force: true, ..generation }.run(&host, RepairControlPlane).await.unwrap();
+    assert_eq!(host.world().file(&ETCD.manifest()), before);
+    assert!(take_signals(&host).contains(&"TERM etcd".to_owned()));
+}

@@ -94,6 +94,8 @@ pub(super) struct World {
     /// A command-line substring that makes commands fail, and the error line they print.
     pub(super) refusal: Option<(&'static str, &'static str)>,
     pub(super) silent_members: Vec<String>,
+    /// Whether linearizable reads from etcd fail although the local member runs.
+    pub(super) lacks_quorum: bool,
     /// Whether to simulate kubeadm before 1.32, which has no `upgrade apply` phases and no add-on
     /// phase.
     pub(super) is_before_1_32: bool,
@@ -553,7 +555,10 @@ impl Host for Scripted {
         Ok(Response { status, body: body.to_string().into() })
     }
     async fn end_orphans(&self) {}
-    async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {
+    async fn etcd_members(&self, is_linearizable: bool) -> Result<EtcdMembers, EtcdError> {
+        if is_linearizable && self.world().lacks_quorum {
+            return Err(EtcdError::Unreachable("no leader".to_owned()));
+        }
         let members = EtcdMembers { members: Vec::new(), self_id: String::new() };
         self.world().running.get("etcd").map(|_| members).ok_or_else(|| EtcdError::Unreachable("refused".to_owned()))
     }

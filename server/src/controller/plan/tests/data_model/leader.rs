@@ -76,7 +76,7 @@ impl Model {
         usage.verdict().map_or_else(KeyCheck::Refused, |()| KeyCheck::Cleared(removed.to_vec()))
     }
 
-    fn survey(&mut self) {
+    fn inspect(&mut self) {
         let member =
             |it: &EtcdMember| EtcdStatus { name: it.name.clone(), version: "3.6.5".into(), ..EtcdStatus::default() };
         let result = Ok(Survey { etcd: self.world.etcd.iter().map(member).collect(), ..Survey::default() });
@@ -91,7 +91,7 @@ impl Model {
         removed: &[Key],
     ) -> RolloutPlan {
         if self.world.api_is_up {
-            self.survey();
+            self.inspect();
         }
         cluster.maintenance = self.cluster().maintenance.clone();
         let mut plan = rollout_plan::plan(&self.world.state, &cluster, request, self.world.now_ms);
@@ -129,7 +129,7 @@ impl Model {
             self.drain();
         }
         if plan.survey {
-            self.survey();
+            self.inspect();
         }
         if let Some(rollout) = self.cluster().maintenance.running().filter(|_| plan.waits.contains(&Wait::Publication))
         {
