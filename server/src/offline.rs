@@ -12,7 +12,6 @@ use muster_cli::{
     exit::{Exit, Failure},
 };
 use muster_secrets::backup::{Archive, Recipient};
-use muster_state::State;
 
 use crate::etcd_backup::Store;
 use crate::fleet::backup;
@@ -47,10 +46,11 @@ pub async fn backup(args: StoppedArgs, recipient: Recipient) -> anyhow::Result<(
 }
 
 fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(Archive, Vec<PathBuf>)> {
-    let (state, index) = (survivor.log.read(State::clone), survivor.log.last_index());
+    let (last_stored, index) = (backup::last_stored_audit_record(&survivor.history)?, survivor.log.last_index());
+    let capture = survivor.log.read(|state| backup::Capture::new(state, &survivor.history, last_stored))?;
     let (store, sealer) = (Store::new(&survivor.config.server.data_dir, 0, 0), &survivor.keys.sealer);
     let (mut snapshots, mut files) = (Vec::new(), Vec::new());
-    for cluster in state.clusters.values() {
+    for cluster in &capture.clusters {
         let mut kept = cluster.snapshots.good();
         if let Some(newest) = kept.rfind(|it| store.disk().is_intact(&it.key.id, it.content.sha256).unwrap_or_default())
         {
@@ -58,5 +58,5 @@ fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(A
             files.push(store.disk().path(&newest.key.id)?);
         }
     }
-    Ok((backup::seal((&state, &survivor.history), sealer, index, recipient, snapshots)?, files))
+    Ok((backup::seal(&capture, sealer, index, recipient, snapshots)?, files))
 }

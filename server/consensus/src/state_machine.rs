@@ -316,7 +316,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<M> {
         // Copy the state, so that entries can be applied while the snapshot is encoded and written.
-        let current = Arc::new(self.shared.read().clone());
+        let current = Some(Box::new(self.shared.read().clone()));
         SnapshotBuilder { current, snapshots: self.snapshots.clone(), saved: self.saved.clone() }
     }
 

@@ -8,14 +8,15 @@
 //! root-ca.pub                                public key of the signer: the fleet's root CA
 //! data-keys.txt                              one line for each data key: epoch and hexadecimal key
 //! state.json                                 the replicated state, its secrets sealed with the data keys
-//! audit.jsonl                                the audit log
 //! etcd-snapshots/CLUSTER/identity.txt        the age identity that decrypts snapshot.tar.age
+//! audit.jsonl                                the audit log
 //! etcd-snapshots/CLUSTER/snapshot.tar.age    the etcd snapshot, as the servers store it
 //! ```
 //!
 //! A voter writes a backup with [`Archive`], and needs only the public [`Recipient`]. Since anyone
 //! who knows the recipient can encrypt to it, [`BackupFile`] checks the signer against the fleet's
-//! pin, which the user supplies. Plaintext exists only in memory, and etcd snapshots are streamed.
+//! pin, which the user supplies. Plaintext exists only in memory, and the audit log and etcd snapshots
+//! are streamed.
 //!
 //! This module does no networking and does not restore the contents (see
 //! `operations::restore_fleet`).
@@ -34,10 +35,10 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
-pub use archive::{Archive, ArchiveInput, SnapshotInput};
+pub use archive::{Archive, ArchiveInput, Pages, SnapshotInput};
 pub use contents::{Contents, Counts};
 pub use error::BackupError;
-pub use file::{BackupFile, EmbeddedEtcdSnapshot, ExpectedSigner, reencrypt};
+pub use file::{BackupFile, EmbeddedFile, ExpectedSigner, reencrypt};
 pub use key::{BackupKey, Recipient};
 pub use manifest::Head;
 pub use receipt::{Receipt, SignedReceipt};

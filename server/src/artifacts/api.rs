@@ -44,8 +44,6 @@ const TIME_SLICE: Duration = Duration::from_secs(30);
 /// How long a download waits for a permit before the agent is told to try another server. It is
 /// longer than a time slice, and shorter than the agent's timeout.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(45);
-/// The number of chunks that are queued for one agent.
-const QUEUED_CHUNKS: usize = 2;
 
 pub(crate) async fn upload(
     server: &Server,
@@ -143,7 +141,7 @@ pub(crate) async fn download(
         return Err(Status::permission_denied("only an approved node that is not locked may download files"));
     }
     let own = server.clone();
-    Ok(stream::start_with_capacity(QUEUED_CHUNKS, &server.stopping, move |reader| async move {
+    Ok(stream::start_transfer(&server.stopping, move |reader| async move {
         match send_time_slice(&own, &sha256, offset, &reader).await {
             Ok(()) => Ok(()),
             Err(status) => Err(reader.fail(status).await),

@@ -4,7 +4,7 @@
 use std::{io, time::Duration};
 
 use anyhow::Context as _;
-use muster_secrets::audit::SignedHead;
+use muster_secrets::{audit::SignedHead, backup::Pages};
 use muster_state::{Digest, State, record::AuditRecord};
 
 use crate::context::{OperationError, Server};
@@ -43,16 +43,39 @@ pub async fn after(server: &Server, sequence: u64) -> io::Result<Vec<AuditRecord
     Ok(if stored.is_empty() { server.store.read(|state| page(state, sequence)) } else { stored })
 }
 
-/// Returns the whole audit log for a backup, one record per line. Includes records that are not on
-/// disk yet. Like the rest of a backup, the result is held in memory.
-///
-/// # Errors
-/// Returns an error if the on-disk log cannot be read.
-pub fn all(state: &State, history: &History) -> io::Result<String> {
-    let mut records = history.audit_records(0, usize::MAX)?;
-    let last = records.last().map_or(0, |last| last.sequence);
-    records.extend(state.audit.latest.iter().filter(|record| record.sequence > last).cloned());
-    Ok(records.iter().map(|record| record.line() + "\n").collect())
+/// The audit log as of one moment, for a backup.
+#[derive(Clone)]
+pub struct Frozen {
+    history: History,
+    /// The sequence number of the last record that is read from disk.
+    last_stored: u64,
+    /// The lines of the later records, which were only in the state.
+    tail: Vec<u8>,
+}
+
+impl Frozen {
+    /// Captures the records on disk up to sequence number `last_stored`, and the later ones in `state`.
+    pub fn new(history: History, last_stored: u64, state: &State) -> Self {
+        let tail = lines(state.audit.latest.iter().filter(|record| record.sequence > last_stored));
+        Self { history, last_stored, tail }
+    }
+
+    /// Reads the log from its start, one record per line. The iterator blocks on the disk.
+    pub fn pages(self) -> Pages {
+        let (Self { history, last_stored, tail }, mut after) = (self, 0);
+        let mut next_page = move || {
+            let mut records = history.audit_records(after, PAGE)?;
+            records.retain(|record| record.sequence <= last_stored);
+            let Some(last) = records.last() else { return Ok(None) };
+            after = last.sequence;
+            Ok(Some(lines(records.iter())))
+        };
+        Box::new(std::iter::from_fn(move || next_page().transpose()).chain([Ok(tail)]))
+    }
+}
+
+fn lines<'a>(records: impl Iterator<Item = &'a AuditRecord>) -> Vec<u8> {
+    records.map(|record| record.line() + "\n").collect::<String>().into_bytes()
 }
 
 /// Signs the sequence number and digest of the last record (the head) of an audit log export.

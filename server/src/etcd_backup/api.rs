@@ -83,7 +83,7 @@ pub(crate) async fn accept_data(server: &Server, request: Request<MaintenanceReq
 /// Streams the etcd snapshot of a running restore to the calling node.
 pub(crate) fn download(server: &Server, caller: caller::NodeCaller) -> Response<ResponseStream<SnapshotPart>> {
     let own = server.clone();
-    stream::start(&server.stopping, move |reader| async move {
+    stream::start_transfer(&server.stopping, move |reader| async move {
         let mut download = match Box::pin(Download::begin(&own, caller.id, caller.key)).await {
             Ok(download) => download,
             Err(error) => return Err(reader.fail(operation_status(error)).await),
@@ -108,7 +108,7 @@ pub(crate) fn export(
 ) -> RpcResult<ResponseStream<EtcdSnapshotPart>> {
     let (caller, body) = (caller::user(&request)?.spiffe, read_request(request)?);
     let (id, own) = (cluster(server, &body.cluster)?, server.clone());
-    Ok(stream::start(&server.stopping, move |reader| async move {
+    Ok(stream::start_transfer(&server.stopping, move |reader| async move {
         let mut export = match Box::pin(Export::begin(&own, &id, body.number, caller)).await {
             Ok(export) => export,
             Err(error) => return Err(reader.fail(operation_status(error)).await),

@@ -2,7 +2,6 @@
 //! committed first.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
@@ -12,7 +11,7 @@ use muster_secrets::seal::{Sealer, SecretBytes};
 use muster_state::{
     Digest, Request, State,
     command::ReleaseBackup,
-    record::{Cluster, Snapshot},
+    record::{Cluster, Fleet, Snapshot},
 };
 use sha2::{Digest as _, Sha256};
 
@@ -32,6 +31,41 @@ pub struct Backup {
     /// The names of the clusters whose etcd snapshots are missing from the backup because none
     /// could be read.
     pub missing: Vec<String>,
+}
+
+/// What a backup needs of one consistent state. A clone would take several times the memory.
+pub struct Capture {
+    fleet: Fleet,
+    /// The clusters that have etcd snapshots.
+    pub clusters: Vec<Cluster>,
+    now_ms: u64,
+    /// The state, serialised as a Raft snapshot.
+    state: Vec<u8>,
+    audit: log::Frozen,
+}
+
+impl Capture {
+    /// Captures `state`. Get `last_stored` from [`last_stored_audit_record`] before locking the state.
+    ///
+    /// # Errors
+    /// Returns an error if the fleet has not been created.
+    pub fn new(state: &State, history: &History, last_stored: u64) -> anyhow::Result<Self> {
+        Ok(Self {
+            fleet: state.fleet.clone().context("the fleet has not been created")?,
+            clusters: state.clusters.values().filter(|it| !it.snapshots.kept.is_empty()).cloned().collect(),
+            now_ms: state.now_ms,
+            state: state.to_snapshot().context("serialising the fleet's state")?,
+            audit: log::Frozen::new(history.clone(), last_stored, state),
+        })
+    }
+}
+
+/// Returns the sequence number of the last audit record on disk, or 0. Blocks on the disk.
+///
+/// # Errors
+/// Returns an error if the on-disk log cannot be read.
+pub fn last_stored_audit_record(history: &History) -> anyhow::Result<u64> {
+    Ok(history.read_last().context("reading the audit log")?.map_or(0, |record| record.sequence))
 }
 
 /// Commits the audit record of a backup for `recipient`. Call this before [`build`].
@@ -59,13 +93,13 @@ pub(super) fn key_digest(recipient: &Recipient) -> Digest {
 /// Returns the errors of [`seal`].
 pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) -> Result<Backup, OperationError> {
     let (index, own) = (server.store.status().applied_index.unwrap_or_default(), server.clone());
-    let state = tokio::task::spawn_blocking(move || Arc::new(own.store.read(State::clone))).await;
-    let (state, keys) = (state.context("copying the fleet's state")?, server.keys()?);
+    let capture = tokio::task::spawn_blocking(move || {
+        let last_stored = last_stored_audit_record(&own.history)?;
+        own.store.read(|state| Capture::new(state, &own.history, last_stored))
+    });
+    let (capture, keys) = (capture.await.context("copying the fleet's state")??, server.keys()?);
     let (mut inputs, mut snapshots, mut missing) = (Vec::new(), Vec::new(), Vec::new());
-    for cluster in state.clusters.values() {
-        if !with_snapshots || cluster.snapshots.kept.is_empty() {
-            continue;
-        }
+    for cluster in capture.clusters.iter().filter(|_| with_snapshots) {
         match newest_available(server, cluster).await {
             Some((snapshot, source)) => {
                 inputs.push(snapshot_input(&keys.sealer, cluster, snapshot)?);
@@ -74,9 +108,8 @@ pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) 
             None => missing.push(cluster.spec.name.clone()),
         }
     }
-    let (own, root_key) = (server.clone(), root_key(&state, &keys.sealer)?);
-    let archive =
-        tokio::task::spawn_blocking(move || seal((&state, &own.history), &keys.sealer, index, &recipient, inputs));
+    let root_key = root_key(&capture.fleet, &keys.sealer)?;
+    let archive = tokio::task::spawn_blocking(move || seal(&capture, &keys.sealer, index, &recipient, inputs));
     let archive = archive.await.context("building the backup")??;
     Ok(Backup { content: chunks(archive, snapshots.into()), root_key, missing })
 }
@@ -86,7 +119,8 @@ fn chunks(archive: Archive, snapshots: VecDeque<Source>) -> Chunks<'static> {
     let chunks = stream::try_unfold((Some(archive), snapshots), |(archive, mut snapshots)| async move {
         let Some(mut archive) = archive else { return anyhow::Ok(None) };
         snapshots.retain(|source| !source.is_finished());
-        let chunk = match (archive.next_chunk()?, snapshots.front_mut()) {
+        let (next, mut archive) = tokio::task::spawn_blocking(move || (archive.next_chunk(), archive)).await?;
+        let chunk = match (next?, snapshots.front_mut()) {
             (Some(chunk), _) => chunk,
             (None, Some(source)) => {
                 let piece = source.next_chunk().await?;
@@ -99,8 +133,8 @@ fn chunks(archive: Archive, snapshots: VecDeque<Source>) -> Chunks<'static> {
     chunks.boxed()
 }
 
-fn root_key(state: &State, sealer: &Sealer) -> anyhow::Result<SecretBytes> {
-    let sealed = state.fleet.as_ref().and_then(|fleet| fleet.keys.get("root"));
+fn root_key(fleet: &Fleet, sealer: &Sealer) -> anyhow::Result<SecretBytes> {
+    let sealed = fleet.keys.get("root");
     Ok(Secret::FleetKey("root").open(sealer, sealed.context("the fleet has no root CA key")?)?.into())
 }
 
@@ -124,34 +158,27 @@ pub fn snapshot_input(sealer: &Sealer, cluster: &Cluster, snapshot: &Snapshot) -
 }
 
 /// Creates a backup that is signed with the root CA key and encrypted to `recipient`. The backup
-/// contains `state` as of Raft log entry `index`, the data keys that decrypt the state's secrets,
+/// contains the state as of Raft log entry `index`, the data keys that decrypt the state's secrets,
 /// the audit log and `snapshots`.
 ///
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`] if this server has not loaded one of the data
 /// keys yet.
 pub fn seal(
-    (state, history): (&State, &History),
+    Capture { fleet, now_ms, state, audit, .. }: &Capture,
     sealer: &Sealer,
     index: u64,
     recipient: &Recipient,
     snapshots: Vec<SnapshotInput>,
 ) -> Result<Archive, OperationError> {
-    let audit = log::all(state, history).context("reading the audit log")?;
-    let fleet = state.fleet.as_ref().context("the fleet has not been created")?;
     let data_keys = fleet.epochs.keys().map(|epoch| {
         let closed = || format!("data key {epoch} is not loaded on this server yet; try again in a moment");
         sealer.data_key(*epoch).ok_or_else(|| OperationError::FailedPrecondition(closed()))
     });
     let data_keys = data_keys.collect::<Result<Vec<_>, _>>()?;
-    let head = Head {
-        fleet: fleet.id.to_string(),
-        created_ms: state.now_ms,
-        index,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-    };
-    let root_key = root_key(state, sealer)?;
-    let state = state.to_snapshot().context("serialising the fleet's state")?;
-    let input = ArchiveInput { head, root_key, data_keys, state: &state, audit: audit.as_bytes(), snapshots };
+    let head =
+        Head { fleet: fleet.id.to_string(), created_ms: *now_ms, index, version: env!("CARGO_PKG_VERSION").to_owned() };
+    let root_key = root_key(fleet, sealer)?;
+    let input = ArchiveInput { head, root_key, data_keys, state, audit: Box::new(|| audit.clone().pages()), snapshots };
     Archive::new(recipient, input).context("encrypting the backup").map_err(OperationError::Internal)
 }

@@ -37,7 +37,11 @@ impl History {
         blocking(move || history.add_audit_records_blocking(&records)).await
     }
 
-    fn read_last(&self) -> io::Result<Option<AuditRecord>> {
+    /// Reads the last audit record like [`History::last_audit_record`], but blocks the calling thread.
+    ///
+    /// # Errors
+    /// Returns an error if the database cannot be opened or read.
+    pub fn read_last(&self) -> io::Result<Option<AuditRecord>> {
         let last = self.with(|files| files.audit.last())?;
         Ok(last.and_then(|(_, last)| value::parse(&last).pop()))
     }

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use muster_cli::args::RestoreArgs;
 use muster_consensus::{Consensus, Options, Peer};
-use muster_secrets::backup::{Contents, EmbeddedEtcdSnapshot};
+use muster_secrets::backup::{Contents, EmbeddedFile};
 use muster_secrets::seal::SealKey;
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
@@ -80,7 +80,9 @@ async fn restore_data_dir(config: &Config, contents: Contents, key: Option<SealK
     let peer = Peer { address: config.server.peer_address() };
     Consensus::<State>::bootstrap_from(options, peer, &restored.state).await?;
     let history = History::open(&history::directory(directory, restored.fleet.as_str()));
-    history.add_audit_records_blocking(&audit).context("cannot restore the audit log")?;
+    audit
+        .read_audit_records(|page| history.add_audit_records_blocking(page))
+        .context("cannot restore the audit log")?;
     put_snapshots(config, &restored.state, &enclosed);
     // Write the identity last, so that no server starts on a partially restored directory.
     let _owned = DataDirectory::open(directory)?;
@@ -90,14 +92,14 @@ async fn restore_data_dir(config: &Config, contents: Contents, key: Option<SealK
 
 /// Drops the records of etcd snapshots that the backup does not contain. The restored server
 /// reports the missing snapshots after it starts.
-fn forget_other_snapshots(state: &mut State, enclosed: &[EmbeddedEtcdSnapshot]) {
+fn forget_other_snapshots(state: &mut State, enclosed: &[EmbeddedFile]) {
     for cluster in state.clusters.values_mut() {
         cluster.snapshots.retain(|snapshot| enclosed.iter().any(|it| it.sha256 == snapshot.content.sha256));
     }
 }
 
 /// Stores the backup's etcd snapshots. The fleet works without them, so failures are only logged.
-fn put_snapshots(config: &Config, state: &State, enclosed: &[EmbeddedEtcdSnapshot]) {
+fn put_snapshots(config: &Config, state: &State, enclosed: &[EmbeddedFile]) {
     let store = Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib);
     for cluster in state.clusters.values() {
         for snapshot in &cluster.snapshots.kept {

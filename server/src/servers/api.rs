@@ -155,7 +155,7 @@ pub(crate) async fn take_backup(
     backup::authorize(server, request, &recipient).await.map_err(operation_status)?;
     let own = server.clone();
     // Checking the etcd snapshots can exceed the RPC timeout, so it runs inside the stream.
-    Ok(stream::start(&server.stopping, move |reader| async move {
+    Ok(stream::start_transfer(&server.stopping, move |reader| async move {
         match Box::pin(backup::build(&own, recipient, body.with_snapshots)).await {
             Ok(backup) => Box::pin(feed(backup, reader)).await,
             Err(error) => Err(reader.fail(operation_status(error)).await),

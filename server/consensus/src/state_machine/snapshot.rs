@@ -1,7 +1,6 @@
 //! Builds and saves Raft snapshots, and restores the state from them.
 
 use std::io;
-use std::sync::Arc;
 
 use muster_storage::process::blocking;
 use muster_storage::snapshots::{self, Snapshots};
@@ -24,7 +23,8 @@ pub(crate) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<C
 
 /// Encodes and saves one snapshot while the state machine keeps applying entries.
 pub struct SnapshotBuilder<M: Machine> {
-    pub(super) current: Arc<Current<M>>,
+    /// A copy of the state, until it is encoded.
+    pub(super) current: Option<Box<Current<M>>>,
     pub(super) snapshots: Snapshots,
     pub(super) saved: watch::Sender<Option<u64>>,
 }
@@ -33,30 +33,34 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
     type SnapshotData = Vec<u8>;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        let current = self.current.clone();
+        let current = self.current.take().ok_or_else(|| io::Error::other("the snapshot has already been built"))?;
         let meta = SnapshotMeta { last_log_id: current.last_applied, last_membership: current.membership.clone() };
         let rendered = blocking(move || {
             let machine = current.machine.to_snapshot().map_err(|detail| codec::Error::form("the state", detail))?;
+            // Each copy of the state adds to the server's peak memory.
+            drop(current.machine);
             codec::render_state(&current.sessions, &current.left, &machine)
         });
         let state = rendered.await.map_err(io::Error::other)?;
-        save(self.snapshots.clone(), &meta, state.clone()).await;
+        let state = save(self.snapshots.clone(), &meta, state).await;
         publish_saved_index(&self.saved, meta.last_log_id);
         Ok(Snapshot { meta, snapshot: state })
     }
 }
 
-/// Saves a Raft snapshot durably. Aborts the process on a disk error, so that no further writes are
+/// Saves a Raft snapshot durably, and returns `state`. Aborts the process on a disk error, so that no further writes are
 /// acknowledged.
 pub(super) fn save(
     snapshots: Snapshots,
     meta: &SnapshotMeta,
     state: Vec<u8>,
-) -> impl Future<Output = ()> + Send + use<> {
+) -> impl Future<Output = Vec<u8>> + Send + use<> {
     let index = meta.last_log_id.map_or(0, |id| id.index);
     let snapshot = snapshots::Snapshot { index, meta: codec::render_meta(meta), state };
-    let saved = move || snapshots.save(&snapshot).unwrap_or_else(|error| muster_storage::end("a snapshot", &error));
-    blocking(saved)
+    blocking(move || {
+        snapshots.save(&snapshot).unwrap_or_else(|error| muster_storage::end("a snapshot", &error));
+        snapshot.state
+    })
 }
 
 /// Advances `saved`, the log index of the newest durable snapshot, to the index of `last`. Does

@@ -17,6 +17,9 @@ use super::stream::CHUNK_BYTES;
 use super::{BackupError, Encryptor, Head, Recipient};
 use crate::seal::{DataKey, SecretBytes};
 
+/// The content of a file that may not fit in memory, in pieces.
+pub type Pages = Box<dyn Iterator<Item = io::Result<Vec<u8>>> + Send>;
+
 /// The data that goes into a backup.
 pub struct ArchiveInput<'a> {
     /// The backup's metadata.
@@ -27,8 +30,8 @@ pub struct ArchiveInput<'a> {
     pub data_keys: Vec<&'a DataKey>,
     /// The state, serialized as a Raft snapshot.
     pub state: &'a [u8],
-    /// The audit log, one line per record.
-    pub audit: &'a [u8],
+    /// The audit log, one line per record. It is read twice: for the manifest, and for the archive.
+    pub audit: Box<dyn Fn() -> Pages + 'a>,
     /// The etcd snapshots whose bytes the caller will supply, in this order.
     pub snapshots: Vec<SnapshotInput>,
 }
@@ -51,10 +54,12 @@ pub struct SnapshotInput {
 /// with the bytes of each etcd snapshot, then [`Archive::finish`].
 pub struct Archive {
     encryptor: Encryptor,
-    /// The tar entries of all backup files except the etcd snapshots.
+    /// The tar entries of all backup files except the audit log and the etcd snapshots.
     entries: Zeroizing<Vec<u8>>,
     /// The number of bytes of `entries` that have been encrypted.
     offset: usize,
+    /// The audit log, until all of it has been encrypted.
+    audit: Option<AuditEntry>,
     /// The tar header and size of each etcd snapshot that has not been fully written to the backup
     /// yet.
     snapshots: VecDeque<(tar::Header, u64)>,
@@ -62,11 +67,20 @@ pub struct Archive {
     snapshot_offset: u64,
 }
 
+/// The tar entry of the audit log.
+struct AuditEntry {
+    header: Option<tar::Header>,
+    pages: Pages,
+    hash: Sha256,
+    signed: ManifestEntry,
+}
+
 impl Archive {
     /// Signs a backup and starts encrypting it to `recipient`.
     ///
     /// # Errors
-    /// Returns an error if the root CA key is invalid, or the state and audit log exceed 1 GiB.
+    /// Returns an error if the root CA key is invalid, the audit log cannot be read, or the state
+    /// exceeds 1 GiB.
     pub fn new(recipient: &Recipient, input: ArchiveInput<'_>) -> Result<Self, BackupError> {
         let ArchiveInput { head, root_key, data_keys, state, audit, snapshots } = input;
         let (data_keys, modified) = (format_data_keys(&data_keys), head.created_ms / 1000);
@@ -75,7 +89,7 @@ impl Archive {
             .iter()
             .map(|it| (path(it, "identity.txt"), identity_file(&snapshot_identity(it.key.expose()))))
             .collect();
-        let mut files = vec![(DATA_KEYS, data_keys.as_bytes()), (STATE, state), (AUDIT_LOG, audit)];
+        let mut files = vec![(DATA_KEYS, data_keys.as_bytes()), (STATE, state)];
         files.extend(identities.iter().map(|(path, text)| (path.as_str(), text.as_bytes())));
         if files.iter().map(|(_, content)| content.len() as u64).sum::<u64>() > IN_MEMORY_BYTES_MAX {
             return Err(BackupError::TooLarge { limit: IN_MEMORY_BYTES_MAX });
@@ -86,6 +100,8 @@ impl Archive {
             bytes: content.len() as u64,
             sha256: Digest(Sha256::digest(content).into()),
         });
+        let log = measure(AUDIT_LOG, audit())?;
+        let in_memory = in_memory.chain([log.clone()]);
         let streamed =
             snapshots.iter().map(|it| ManifestEntry { path: path(it, SNAPSHOT), bytes: it.bytes, sha256: it.sha256 });
         let signed =
@@ -97,20 +113,43 @@ impl Archive {
             encryptor: Encryptor::for_recipient(recipient)?,
             entries: tar_entries(&files, modified)?,
             offset: 0,
+            audit: Some(AuditEntry {
+                header: Some(tar_header(AUDIT_LOG, log.bytes, modified)?),
+                pages: audit(),
+                hash: Sha256::new(),
+                signed: log,
+            }),
             snapshots: snapshots.iter().map(header).collect::<io::Result<_>>()?,
             snapshot_offset: 0,
         })
     }
 
-    /// Encrypts the next 64 KiB of the backup, excluding etcd snapshots, and returns the
-    /// ciphertext. Returns `None` once only the etcd snapshots remain.
+    /// Encrypts the next part of the backup, excluding etcd snapshots, and returns the ciphertext.
+    /// Returns `None` once only the etcd snapshots remain. Blocks while it reads the audit log.
     ///
     /// # Errors
-    /// Returns an error if encryption fails.
+    /// Returns an error if encryption fails, or the audit log cannot be read or has changed.
     pub fn next_chunk(&mut self) -> Result<Option<Vec<u8>>, BackupError> {
-        let Some(plain) = self.entries[self.offset..].chunks(CHUNK_BYTES).next() else { return Ok(None) };
+        let Some(plain) = self.entries[self.offset..].chunks(CHUNK_BYTES).next() else {
+            return self.next_audit_chunk();
+        };
         self.offset += plain.len();
         Ok(Some(self.encryptor.push(plain, false)?))
+    }
+
+    fn next_audit_chunk(&mut self) -> Result<Option<Vec<u8>>, BackupError> {
+        let Some(mut audit) = self.audit.take() else { return Ok(None) };
+        let mut plain = audit.header.take().map(|header| header.as_bytes().to_vec()).unwrap_or_default();
+        if let Some(page) = audit.pages.next().transpose()? {
+            audit.hash.update(&page);
+            plain.extend(page);
+            self.audit = Some(audit);
+        } else if Digest(audit.hash.finalize().into()) == audit.signed.sha256 {
+            plain.extend(tar_padding(audit.signed.bytes));
+        } else {
+            return Err(io::Error::other("the audit log was repaired during the backup; take another backup").into());
+        }
+        Ok(Some(self.encryptor.push(&plain, false)?))
     }
 
     /// Encrypts the next bytes of the current etcd snapshot.
@@ -173,6 +212,16 @@ impl fmt::Debug for Archive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Archive").field("bytes", &self.entries.len()).finish_non_exhaustive()
     }
+}
+
+fn measure(path: &str, pages: Pages) -> io::Result<ManifestEntry> {
+    let (mut bytes, mut hash) = (0, Sha256::new());
+    for page in pages {
+        let page = page?;
+        bytes += page.len() as u64;
+        hash.update(page);
+    }
+    Ok(ManifestEntry { path: path.to_owned(), bytes, sha256: Digest(hash.finalize().into()) })
 }
 
 fn format_data_keys(keys: &[&DataKey]) -> Zeroizing<String> {

@@ -1,11 +1,13 @@
 //! The parsed contents of a backup.
 
 use std::fmt;
+use std::io::{self, BufRead as _, BufReader};
 
 use muster_state::{State, record::AuditRecord};
+use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
-use super::{BackupError, EmbeddedEtcdSnapshot, Head};
+use super::{BackupError, EmbeddedFile, Head};
 use crate::seal::DataKey;
 
 /// The number of objects in a backup, by kind.
@@ -31,9 +33,9 @@ pub struct Contents {
     /// The fleet's replicated state. The secrets in it are still encrypted with the data keys.
     pub state: State,
     /// The audit log, from the first record to the last one that the server had at backup time.
-    pub audit: Vec<AuditRecord>,
+    pub audit: EmbeddedFile,
     /// The etcd snapshots in the backup file.
-    pub snapshots: Vec<EmbeddedEtcdSnapshot>,
+    pub snapshots: Vec<EmbeddedFile>,
 }
 
 impl Contents {
@@ -41,14 +43,13 @@ impl Contents {
         head: Head,
         data_keys: &[u8],
         state: &[u8],
-        audit: &[u8],
-        snapshots: Vec<EmbeddedEtcdSnapshot>,
+        audit: EmbeddedFile,
+        snapshots: Vec<EmbeddedFile>,
     ) -> Result<Self, BackupError> {
         let wrong = |error: &dyn fmt::Display| BackupError::Contents(error.to_string());
         let keys = parse_data_keys(data_keys).ok_or_else(|| wrong(&"the data keys are malformed"))?;
         let state = State::from_snapshot(state).map_err(|error| wrong(&error))?;
-        let audit = audit.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).map(serde_json::from_slice);
-        let audit = audit.collect::<Result<_, _>>().map_err(|error| wrong(&error))?;
+        audit.read_audit_records(|_| Ok(())).map_err(|error| wrong(&error))?;
         let contents = Self { head, keys, state, audit, snapshots };
         contents.check().map(|()| contents)
     }
@@ -74,6 +75,33 @@ impl Contents {
             None => Ok(()),
             Some((name, secret)) => wrong(format!("{name}: the data key of epoch {} is missing", secret.sealed.epoch)),
         }
+    }
+}
+
+impl EmbeddedFile {
+    /// Parses the audit log, and passes its records to `store`, a page at a time.
+    ///
+    /// # Errors
+    /// Returns the error of `store`, or an error if a record is malformed or the backup file has changed
+    /// since it was verified.
+    pub fn read_audit_records(&self, mut store: impl FnMut(&[AuditRecord]) -> io::Result<()>) -> io::Result<()> {
+        const PAGE: usize = 4_096;
+        self.read_with(|log| {
+            let (mut page, mut hash) = (Vec::new(), Sha256::new());
+            for line in BufReader::new(log).split(b'\n') {
+                let line = line?;
+                hash.update(&line);
+                hash.update(b"\n");
+                page.push(serde_json::from_slice(&line)?);
+                if page.len() == PAGE {
+                    store(&std::mem::take(&mut page))?;
+                }
+            }
+            if hash.finalize()[..] != self.sha256.0 {
+                return Err(io::Error::other("the audit log does not match the backup's manifest"));
+            }
+            store(&page)
+        })
     }
 }
 

@@ -28,7 +28,7 @@ pub enum BackupError {
     /// middle of a chunk.
     #[error("the file is damaged or truncated; use another copy")]
     Damaged,
-    /// The state and audit log exceed the maximum size.
+    /// The state exceeds the maximum size.
     #[error("the backup exceeds the maximum size of {limit} bytes")]
     TooLarge {
         /// The limit in bytes.

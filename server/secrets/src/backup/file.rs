@@ -35,18 +35,25 @@ trait ReadSeek: Read + Seek + Send {}
 
 impl<T: Read + Seek + Send> ReadSeek for T {}
 
-/// An etcd snapshot inside a backup file.
+/// An etcd snapshot or the audit log inside a backup file. The default is empty.
 #[derive(Clone)]
-pub struct EmbeddedEtcdSnapshot {
-    /// The SHA-256 digest of the stored snapshot.
+pub struct EmbeddedFile {
+    /// The SHA-256 digest of the content.
     pub sha256: Digest,
     archive: Arc<Mutex<dyn ReadSeek>>,
     offset: u64,
     bytes: u64,
 }
 
-impl EmbeddedEtcdSnapshot {
-    /// Calls `read` with a reader for the encrypted etcd snapshot. The bytes are read from the
+impl Default for EmbeddedFile {
+    fn default() -> Self {
+        let (sha256, archive) = (Digest(Sha256::digest([]).into()), Arc::new(Mutex::new(io::empty())));
+        Self { sha256, archive, offset: 0, bytes: 0 }
+    }
+}
+
+impl EmbeddedFile {
+    /// Calls `read` with a reader for the content. The bytes are read from the
     /// backup file again and are not verified, so the caller must compare their digest with
     /// [`Self::sha256`].
     ///
@@ -59,9 +66,9 @@ impl EmbeddedEtcdSnapshot {
     }
 }
 
-impl fmt::Debug for EmbeddedEtcdSnapshot {
+impl fmt::Debug for EmbeddedFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("EmbeddedEtcdSnapshot").field("sha256", &self.sha256).finish_non_exhaustive()
+        f.debug_struct("EmbeddedFile").field("sha256", &self.sha256).finish_non_exhaustive()
     }
 }
 
@@ -69,9 +76,10 @@ impl fmt::Debug for EmbeddedEtcdSnapshot {
 pub struct BackupFile {
     head: Head,
     signer: Pin,
-    /// The files other than etcd snapshots, by path.
+    /// The files other than the audit log and etcd snapshots, by path.
     files: BTreeMap<String, Zeroizing<Vec<u8>>>,
-    snapshots: Vec<EmbeddedEtcdSnapshot>,
+    audit: Option<EmbeddedFile>,
+    snapshots: Vec<EmbeddedFile>,
 }
 
 impl BackupFile {
@@ -99,17 +107,17 @@ impl BackupFile {
         let (manifest, signer) = Manifest::verify(&signed, expected)?;
 
         let (mut files, mut snapshots, mut remaining) = (BTreeMap::new(), Vec::new(), IN_MEMORY_BYTES_MAX);
+        let mut audit = None;
         for file in manifest.files {
             let entry = next_file(&mut entries, &file.path)?.filter(|entry| entry.size() == file.bytes);
             let entry = entry.ok_or(BackupError::Forged)?;
             let (offset, bytes) = (entry.raw_file_position(), file.bytes);
+            let embedded = EmbeddedFile { sha256: file.sha256, archive: Arc::clone(&shared), offset, bytes };
             let sha256 = if file.path.ends_with(SNAPSHOT) {
-                snapshots.push(EmbeddedEtcdSnapshot {
-                    sha256: file.sha256,
-                    archive: Arc::clone(&shared),
-                    offset,
-                    bytes,
-                });
+                snapshots.push(embedded);
+                copy(entry, io::sink())?
+            } else if file.path == AUDIT_LOG {
+                audit = Some(embedded);
                 copy(entry, io::sink())?
             } else {
                 remaining = remaining.checked_sub(bytes).ok_or(BackupError::TooLarge { limit: IN_MEMORY_BYTES_MAX })?;
@@ -132,7 +140,7 @@ impl BackupFile {
         if rest.len() == TAR_END_BYTES || rest.iter().any(|byte| *byte != 0) {
             return Err(BackupError::Forged);
         }
-        Ok(Self { head: manifest.head, signer, files, snapshots })
+        Ok(Self { head: manifest.head, signer, files, audit, snapshots })
     }
 
     /// Returns the backup's metadata.
@@ -151,8 +159,10 @@ impl BackupFile {
     /// Returns [`BackupError::Contents`] if a file is missing, malformed or inconsistent, or if the
     /// state is from a newer version.
     pub fn contents(&self) -> Result<Contents, BackupError> {
-        let file = |path: &str| self.files.get(path).ok_or_else(|| BackupError::Contents(format!("{path} is missing")));
-        Contents::parse(self.head.clone(), file(DATA_KEYS)?, file(STATE)?, file(AUDIT_LOG)?, self.snapshots.clone())
+        let missing = |path: &str| BackupError::Contents(format!("{path} is missing"));
+        let file = |path: &str| self.files.get(path).ok_or_else(|| missing(path));
+        let audit = self.audit.clone().ok_or_else(|| missing(AUDIT_LOG))?;
+        Contents::parse(self.head.clone(), file(DATA_KEYS)?, file(STATE)?, audit, self.snapshots.clone())
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) struct Manifest {
     pub(super) files: Vec<ManifestEntry>,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct ManifestEntry {
     pub(super) path: String,
     pub(super) bytes: u64,

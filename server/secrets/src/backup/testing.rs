@@ -41,7 +41,14 @@ pub fn root_pin() -> Pin {
 #[must_use]
 pub fn archive_input(state: &[u8]) -> ArchiveInput<'_> {
     let root_key = ROOT_KEY.serialize_der().into();
-    ArchiveInput { head: mk_head(), root_key, data_keys: vec![&DATA_KEY], state, audit: &[], snapshots: Vec::new() }
+    ArchiveInput {
+        head: mk_head(),
+        root_key,
+        data_keys: vec![&DATA_KEY],
+        state,
+        audit: Box::new(|| Box::new(std::iter::empty())),
+        snapshots: Vec::new(),
+    }
 }
 
 /// Returns a backup file that is encrypted to `recipient` and has the given etcd snapshots.

@@ -306,3 +306,25 @@ fn backup_can_be_extracted_and_verified_with_age_tar_and_openssl() {
     shell("echo 'correct horse battery' | script -qec 'age -d -o protected.tar protected' /dev/null");
     assert!(shell("tar -tf protected.tar").contains("state.json"));
 }
+
+#[test]
+fn audit_log_is_streamed_and_must_not_change_between_its_two_readings() {
+    let (key, state) = (BackupKey::generate(), mk_snapshot(1));
+    let record = muster_state::State::from_snapshot(&state).unwrap().audit.latest[0].clone();
+    let pages = |count| -> Pages { Box::new(vec![record.line() + "\n"; count].into_iter().map(|it| Ok(it.into()))) };
+    let input = ArchiveInput { audit: Box::new(|| pages(3)), ..archive_input(&state) };
+    let contents = open(&backup_bytes(key.recipient().unwrap(), input, &[]), &key).unwrap().contents().unwrap();
+    let mut read = Vec::new();
+    let store = |page: &[_]| {
+        read.extend_from_slice(page);
+        Ok(())
+    };
+    contents.audit.read_audit_records(store).unwrap();
+    assert_eq!(read, vec![record.clone(); 3]);
+
+    let readings = std::cell::Cell::new(1);
+    let input = ArchiveInput { audit: Box::new(|| pages(readings.replace(2))), ..archive_input(&state) };
+    let archive = Archive::new(key.recipient().unwrap(), input).unwrap();
+    let error = archive.write_to(std::io::sink(), Vec::<std::io::Result<&[u8]>>::new()).unwrap_err();
+    assert!(error.to_string().contains("take another backup"), "{error}");
+}

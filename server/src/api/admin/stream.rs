@@ -13,6 +13,8 @@ use crate::api::status::with_reason;
 /// The maximum number of stream items queued for one client. Items are produced only when the queue
 /// has room, so a slow client cannot increase memory use.
 const QUEUE_CAPACITY: usize = 64;
+/// The number of a file's chunks that are read ahead of a slow client.
+const QUEUED_CHUNKS: usize = 2;
 
 /// How long a watch waits for a stalled client before it ends the stream.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
@@ -68,8 +70,20 @@ where
     start_with_capacity(QUEUE_CAPACITY, stopping, feed)
 }
 
+/// Starts a response stream like [`start`] for the chunks of a file, which can each have 1 MiB.
+pub(crate) fn start_transfer<T, F>(
+    stopping: &CancellationToken,
+    feed: impl FnOnce(StreamSender<T>) -> F,
+) -> Response<ResponseStream<T>>
+where
+    T: Send + 'static,
+    F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
+{
+    start_with_capacity(QUEUED_CHUNKS, stopping, feed)
+}
+
 /// Starts a response stream like [`start`], but queues at most `capacity` items.
-pub(crate) fn start_with_capacity<T, F>(
+fn start_with_capacity<T, F>(
     capacity: usize,
     stopping: &CancellationToken,
     feed: impl FnOnce(StreamSender<T>) -> F,

@@ -13,6 +13,25 @@ fn stored_records(server: &Server) -> Vec<AuditRecord> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn frozen_log_has_each_record_once_while_the_disk_catches_up() {
+    let mut test_server = TestServer::start(UrlSettings::default()).await;
+    let temp_dir = tempfile::tempdir().unwrap();
+    test_server.server.history = History::open(temp_dir.path());
+    let server = &test_server.server;
+    catch_up(server).await.unwrap();
+    let last_stored = stored_records(server).last().unwrap().sequence;
+    action(&test_server, "only-in-state").await;
+    let (frozen, expected) = server
+        .store
+        .read(|state| (Frozen::new(server.history.clone(), last_stored, state), lines(state.audit.latest.iter())));
+    for id in ["later", "still-later"] {
+        assert_eq!(frozen.clone().pages().flat_map(Result::unwrap).collect::<Vec<_>>(), expected);
+        action(&test_server, id).await;
+        catch_up(server).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn audit_log_on_disk_is_rebuilt_if_it_differs_from_the_replicated_state() {
     let mut test_server = TestServer::start(UrlSettings::default()).await;
     let temp_dir = tempfile::tempdir().unwrap();

@@ -57,7 +57,7 @@ pub(crate) fn mk_contents() -> Contents {
         version: String::new(),
     };
     let keys = keys.sealer.epochs().map(|epoch| keys.sealer.data_key(epoch).unwrap().clone()).collect();
-    Contents { head, keys, state, audit: Vec::new(), snapshots: Vec::new() }
+    Contents { head, keys, state, audit: Default::default(), snapshots: Vec::new() }
 }
 
 #[test]
