@@ -6,6 +6,8 @@
 
 use std::{env, error::Error, path::PathBuf};
 
+use prost_build::{Service, ServiceGenerator};
+
 const FILES: [&str; 12] = [
     "muster/enrolment/v1/enrolment.proto",
     "muster/join/v1/join.proto",
@@ -44,6 +46,19 @@ const SECRET: [&str; 18] = [
     ".muster.internal.raft.v1.InvokeResponse",
 ];
 
+/// Runs the generators of clients and servers. tonic's own gives both the same codec.
+struct Both([Box<dyn ServiceGenerator>; 2]);
+
+impl ServiceGenerator for Both {
+    fn generate(&mut self, service: Service, code: &mut String) {
+        self.0.iter_mut().for_each(|generator| generator.generate(service.clone(), code));
+    }
+
+    fn finalize(&mut self, code: &mut String) {
+        self.0.iter_mut().for_each(|generator| generator.finalize(code));
+    }
+}
+
 #[expect(clippy::disallowed_methods, reason = "Cargo passes OUT_DIR through the environment")]
 fn main() -> Result<(), Box<dyn Error>> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
@@ -52,15 +67,22 @@ fn main() -> Result<(), Box<dyn Error>> {
     without_comments.file.iter_mut().for_each(|file| file.source_code_info = None);
     let descriptors = prost::Message::encode_to_vec(&without_comments);
     std::fs::write(out.join("muster.bin"), &descriptors)?;
+    let services = |codec| tonic_prost_build::configure().compile_well_known_types(true).codec_path(codec);
+    let mut config = prost_build::Config::new();
+    config.service_generator(Box::new(Both([
+        services("crate::codec::SmallBuffers").build_server(false).service_generator(),
+        services("crate::codec::BoundedRequests").build_client(false).service_generator(),
+    ])));
     tonic_prost_build::configure()
         .btree_map(".")
         .skip_debug(SECRET)
         .compile_well_known_types(true)
-        .codec_path("crate::codec::SmallBuffers")
+        .build_client(false)
+        .build_server(false)
         .extern_path(".google.protobuf", "crate")
         .extern_path(".muster.enrolment.v1.Facts", "crate::FactsJson")
         .extern_path(".muster.join.v1.Preflight", "crate::PreflightJson")
-        .compile_fds(files)?;
+        .compile_fds_with_config(files, config)?;
     pbjson_build::Builder::new()
         .register_descriptors(&descriptors)?
         .btree_map([".muster"])

@@ -1,9 +1,11 @@
-//! A protobuf codec with small initial buffers.
+//! Protobuf codecs with small initial buffers. That of servers also bounds the memory of a decoded
+//! request.
 
 use std::marker::PhantomData;
 
-use prost::Message;
-use tonic::codec::{BufferSettings, Codec};
+use prost::{Message, bytes::Buf};
+use tonic::Status;
+use tonic::codec::{BufferSettings, Codec, DecodeBuf, Decoder};
 use tonic_prost::{ProstDecoder, ProstEncoder};
 
 /// The initial size of a gRPC call's send and receive buffers, which grow as needed. It is smaller
@@ -13,7 +15,12 @@ const BUFFER_BYTES: usize = 1024;
 /// default.
 const YIELD_THRESHOLD_BYTES: usize = 32 * 1024;
 
-/// The codec used by the generated clients and servers.
+/// The maximum number of tags, lengths and values in one request. A field has 2 or 3. An empty message
+/// takes 2 bytes on the wire and up to 500 in memory, so a limit on bytes is not enough. The largest
+/// cluster file, with a token for each node, needs about 160,000.
+const REQUEST_READS_MAX: usize = 200_000;
+
+/// The codec of the generated clients.
 #[derive(Clone, Debug)]
 pub struct SmallBuffers<T, U>(PhantomData<(T, U)>);
 
@@ -39,5 +46,105 @@ where
 
     fn decoder(&mut self) -> ProstDecoder<U> {
         ProstDecoder::new(BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES))
+    }
+}
+
+/// The codec of the generated servers.
+#[derive(Clone, Debug)]
+pub struct BoundedRequests<T, U>(PhantomData<(T, U)>);
+
+impl<T, U> Default for BoundedRequests<T, U> {
+    fn default() -> Self {
+        Self(PhantomData)
+    }
+}
+
+impl<T, U> Codec for BoundedRequests<T, U>
+where
+    T: Message + Send + 'static,
+    U: Message + Default + Send + 'static,
+{
+    type Encode = T;
+    type Decode = U;
+    type Encoder = ProstEncoder<T>;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> ProstEncoder<T> {
+        ProstEncoder::new(BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES))
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self::default()
+    }
+}
+
+impl<T, U: Message + Default> Decoder for BoundedRequests<T, U> {
+    type Item = U;
+    type Error = Status;
+
+    fn decode(&mut self, buf: &mut DecodeBuf<'_>) -> Result<Option<U>, Status> {
+        decode_bounded(buf, REQUEST_READS_MAX).map(Some)
+    }
+
+    fn buffer_settings(&self) -> BufferSettings {
+        BufferSettings::new(BUFFER_BYTES, YIELD_THRESHOLD_BYTES)
+    }
+}
+
+fn decode_bounded<M: Message + Default>(buf: impl Buf, reads_max: usize) -> Result<M, Status> {
+    let mut metered = Metered { buf, reads_left: reads_max + 1 };
+    let decoded = M::decode(&mut metered);
+    if metered.reads_left == 0 {
+        // prost's message starts with the path of the field.
+        let error = decoded.err().map(|error| error.to_string()).unwrap_or_default();
+        let path = error.split(": ").filter(|part| part.contains('.')).last().unwrap_or("the request");
+        return Err(Status::invalid_argument(format!(
+            "{path}: exceeds the limit of {reads_max} tags, lengths and values in one request; send fewer items"
+        )));
+    }
+    decoded.map_err(|error| Status::invalid_argument(error.to_string()))
+}
+
+/// A buffer that counts its reads. When none are left, its bytes read as 0xff, which is no valid tag.
+/// prost offers no other way to stop decoding, and would panic if the buffer became shorter.
+struct Metered<B> {
+    buf: B,
+    reads_left: usize,
+}
+
+impl<B: Buf> Buf for Metered<B> {
+    fn remaining(&self) -> usize {
+        self.buf.remaining()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        const INVALID: &[u8] = &[0xff; 64];
+        if self.reads_left > 0 { self.buf.chunk() } else { &INVALID[..self.remaining().min(INVALID.len())] }
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.reads_left = self.reads_left.saturating_sub(1);
+        self.buf.advance(count);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::admin::v1::ApplyClusterRequest;
+
+    #[test]
+    fn request_is_decoded_unchanged_or_refused_wherever_its_reads_run_out() {
+        let pools = json!([{ "name": "n".repeat(300), "count": 300, "kubelet": { "a": [1.5, { "b": "c" }] } }, {}]);
+        let spec = Some(serde_json::from_value(json!({ "pools": pools })).unwrap());
+        let request = ApplyClusterRequest { spec, token_ttl_seconds: u64::MAX, ..Default::default() };
+        let decode = |max| decode_bounded::<ApplyClusterRequest>(request.encode_to_vec().as_slice(), max);
+        let needed = (0..).find(|max| decode(*max).is_ok()).unwrap();
+        assert_eq!(decode(needed).unwrap(), request);
+        (0..needed).for_each(|max| assert!(decode(max).unwrap_err().message().contains("exceeds the limit")));
+        let message = decode(needed / 2).unwrap_err().message().to_owned();
+        assert!(message.starts_with("ApplyClusterRequest.spec: "), "{message}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::ops::{Deref, DerefMut};
 
+use muster_cluster::document::{Document, Limits};
 use prost::bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, message, skip_field};
 use prost::{DecodeError, Message};
@@ -97,6 +98,26 @@ impl<T: Serialize> Json<T> {
     }
 }
 
+impl<T: Serialize + DeserializeOwned> Json<T> {
+    /// Wraps a stored value for a response. One value that a client cannot decode would fail the whole
+    /// response.
+    ///
+    /// # Errors
+    /// Returns the error that a client would get.
+    pub fn decodable(value: T) -> Result<Self, String> {
+        let message = Self(value);
+        decode_report::<T>(message.fields()).map(|_| message)
+    }
+}
+
+fn decode_report<T: DeserializeOwned>(fields: prost_types::Struct) -> Result<T, String> {
+    let document = Document::new("fields", decode_object(fields).into(), Limits::REPORT);
+    let document = document.map_err(|fault| format!("{}: {}", fault.field.escape_debug(), fault.problem))?;
+    // Discard serde's error message, which would echo untrusted input.
+    muster_cluster::json::from_newer_value(document.into_value())
+        .map_err(|_| "the fields do not match the expected schema".to_owned())
+}
+
 impl<T> Deref for Json<T> {
     type Target = T;
 
@@ -135,9 +156,7 @@ impl<T: Default + Serialize + DeserializeOwned + Send + Sync> Message for Json<T
         }
         let mut fields = prost_types::Struct::default();
         message::merge(wire_type, &mut fields, buf, context)?;
-        // Discard serde's error message, which would echo untrusted input.
-        self.0 = muster_cluster::json::from_newer_value(decode_object(fields).into())
-            .map_err(|_| DecodeError::new("the fields do not match the expected schema"))?;
+        self.0 = decode_report(fields).map_err(DecodeError::new)?;
         Ok(())
     }
 

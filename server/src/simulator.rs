@@ -223,7 +223,8 @@ impl Simulator {
         let cluster = self.0.server.store.read(|state| state.clusters.get(&self.0.id).cloned());
         let manifests = cluster.and_then(|cluster| manifests::open(&self.0.server, &cluster).ok()).unwrap_or_default();
         let own = [controller_rbac::objects("simulated", true).unwrap_or_default(), user_rbac::bindings()].concat();
-        let kinds: BTreeSet<&str> = own.iter().chain(manifests.expose()).map(|object| text(&object["kind"])).collect();
+        let kinds: BTreeSet<String> =
+            own.into_iter().chain(manifests.expose()).map(|it| text(&it["kind"]).into()).collect();
         (
             200,
             json!({ "resources": kinds.iter().map(|kind| json!({ "kind": kind, "name": "objects" })).collect::<Vec<_>>() }),

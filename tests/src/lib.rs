@@ -31,6 +31,7 @@
 
 pub mod binaries;
 mod browser;
+mod bundle;
 mod clock;
 mod cluster_file;
 mod compromised_server;
@@ -62,6 +63,7 @@ mod users;
 
 pub use binaries::{Binaries, binaries};
 pub use browser::Browser;
+pub use bundle::write_bundle;
 pub use clock::{Clock, DAY};
 pub use cluster_file::{ClusterFile, Enrolment};
 pub use compromised_server::CompromisedServer;

@@ -42,6 +42,7 @@ pub struct Server {
     process: Option<Process>,
     clock: Option<Clock>,
     program: Program,
+    environment: Vec<(&'static str, &'static str)>,
     disk: Vec<Variable>,
     /// Environment variables that [`Server::break_disk`] sets in addition to `disk`.
     fault: Vec<Variable>,
@@ -103,6 +104,7 @@ impl Server {
             process: None,
             clock: settings.clock.clone(),
             program: settings.program.clone(),
+            environment: settings.environment.clone(),
             disk: Vec::new(),
             fault: Vec::new(),
             loopback,
@@ -131,7 +133,7 @@ impl Server {
         ensure!(self.process.is_none(), "the server is already running");
         let mut serve = self.command()?;
         serve.arg("serve").arg("--config").arg(self.settings_file());
-        serve.env("MUSTER_CONFIG", self.user_config());
+        serve.env("MUSTER_CONFIG", self.user_config()).envs(self.environment.iter().copied());
         serve.envs(self.disk.iter().chain(&self.fault).map(|(name, value)| (name, value)));
         self.rule(&mut serve);
         self.process = Some(Process::start(serve, "", &self.log_file())?);

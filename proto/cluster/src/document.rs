@@ -1,55 +1,120 @@
-//! Limits on free-form JSON and YAML documents, such as the kubeadm fields of a cluster file and the
-//! content of kubeadm's ConfigMaps.
+//! The validated type of untrusted JSON and YAML documents: cluster files, the content of kubeadm's
+//! ConfigMaps, and machines' reports.
 //!
 //! Comparing documents copies the path of each value, and protobuf decoders limit nesting. Within
-//! these limits, all paths together take at most 2 MiB, and every response can be decoded.
+//! [`Limits::FREE_FORM`], all paths together take at most 2 MiB, and every response can be decoded.
+
+use std::ops::Deref;
 
 use serde_json::Value;
 
 use crate::{ClusterSpec, Fault, claim::clip_to};
 
-/// The maximum nesting of objects and lists. kubeadm's deepest field has 6 levels. Each level takes
-/// up to 3 of the 100 that protobuf decoders allow.
-pub const DEPTH_MAX: usize = 16;
-/// The maximum length of a key, in bytes. The longest Kubernetes label key has 317. The `name` or
-/// `path` of a list item counts as its key.
-pub const KEY_BYTES_MAX: usize = 320;
-/// The maximum length of all keys on the way to a value, in bytes.
-pub const PATH_BYTES_MAX: usize = 512;
-/// The maximum number of values, including objects and lists. A complete `KubeletConfiguration` has
-/// about 200.
-pub const VALUES_MAX: usize = 4_096;
-/// The maximum size of all keys and strings, in bytes.
-pub const TEXT_BYTES_MAX: usize = 256 * 1024;
-/// The maximum number of values in a whole cluster spec. 10,000 named nodes need about 50,000.
-pub const SPEC_VALUES_MAX: usize = 100_000;
 /// The largest integer that survives a `google.protobuf.Struct`, whose numbers are doubles.
 pub const INTEGER_MAX: u64 = 1 << 53;
+/// The maximum length of a key, in bytes. The longest Kubernetes label key has 317. The `name` or
+/// `path` of a list item counts as its key.
+const KEY_BYTES_MAX: usize = 320;
 /// The length at which a key is truncated in an error, in bytes.
 const SHOWN_KEY_BYTES_MAX: usize = 64;
 
-/// The size of the documents that share [`VALUES_MAX`] and [`TEXT_BYTES_MAX`].
-#[derive(Default)]
+/// The maximum size of one kind of document.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// What the limits apply to, for errors.
+    subject: &'static str,
+    /// The levels of nested objects and lists.
+    pub depth: usize,
+    /// The length of all keys on the way to a value, in bytes.
+    pub path_bytes: usize,
+    /// The number of values, including objects and lists. A parsed object takes about 700 bytes.
+    pub values: usize,
+    /// The size of all keys and strings, in bytes.
+    pub text_bytes: usize,
+}
+
+impl Limits {
+    /// Limits one of kubeadm's documents, or all free-form fields of a cluster file together.
+    ///
+    /// kubeadm's deepest field has 6 levels, and each level takes up to 3 of the 100 that protobuf
+    /// decoders allow. A complete `KubeletConfiguration` has about 200 values.
+    pub const FREE_FORM: Self = Self {
+        subject: "all free-form fields together",
+        depth: 16,
+        path_bytes: 512,
+        values: 4_096,
+        text_bytes: 256 << 10,
+    };
+    /// Limits a whole cluster spec. Kubernetes supports 5,000 nodes, which take 30,000 values if each has
+    /// a name, an address and a MAC address. Only free-form fields can be nested deeply.
+    pub const SPEC: Self = Self {
+        subject: "a cluster file",
+        depth: usize::MAX,
+        path_bytes: usize::MAX,
+        values: 36_000,
+        text_bytes: 1 << 20,
+    };
+    /// Limits a machine's facts or its preflight report. It is far above what an agent sends.
+    pub const REPORT: Self =
+        Self { subject: "a machine's report", depth: 8, path_bytes: 1_024, values: 16_384, text_bytes: 1 << 20 };
+}
+
+/// A JSON value that is within the [`Limits`] of its kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Document(Value);
+
+impl Document {
+    /// Checks `value` against `limits`, in time that is linear in its size.
+    ///
+    /// # Errors
+    /// Returns the first limit that is exceeded, with a path that starts with `root`.
+    pub fn new(root: &str, value: Value, limits: Limits) -> Result<Self, Fault> {
+        Usage::new(limits).add(&value, 0, 0).map_err(|fault| within(root, fault))?;
+        Ok(Self(value))
+    }
+
+    /// Returns the value, to change it or to convert it to a typed form.
+    #[must_use]
+    pub fn into_value(self) -> Value {
+        self.0
+    }
+}
+
+impl Deref for Document {
+    type Target = Value;
+
+    fn deref(&self) -> &Value {
+        &self.0
+    }
+}
+
+/// The size of the documents that share one set of limits.
 struct Usage {
+    limits: Limits,
     values: usize,
     text_bytes: usize,
 }
 
 impl Usage {
+    fn new(limits: Limits) -> Self {
+        Self { limits, values: 0, text_bytes: 0 }
+    }
+
     /// Counts `value`, which is inside `depth` containers whose keys take `path_bytes`. The field of
     /// an error is relative to `value`.
     fn add(&mut self, value: &Value, depth: usize, path_bytes: usize) -> Result<(), Fault> {
         self.values += 1;
         self.text_bytes += value.as_str().map_or(0, str::len);
-        let fault = |problem| Err(Fault { field: String::new(), problem });
-        if depth > DEPTH_MAX {
-            return fault(format!("exceeds the limit of {DEPTH_MAX} levels of nesting"));
-        } else if path_bytes > PATH_BYTES_MAX {
-            return fault(format!("exceeds the limit of {PATH_BYTES_MAX} bytes for the path of a field"));
-        } else if self.values > VALUES_MAX {
-            return fault(format!("exceeds the limit of {VALUES_MAX} values for all free-form fields together"));
-        } else if self.text_bytes > TEXT_BYTES_MAX {
-            return fault(format!("exceeds the limit of {TEXT_BYTES_MAX} bytes for all free-form fields together"));
+        let (max, subject) = (self.limits, self.limits.subject);
+        let fault = |limit| Err(Fault { field: String::new(), problem: format!("exceeds the limit of {limit}") });
+        if depth > max.depth {
+            return fault(format!("{} levels of nesting", max.depth));
+        } else if path_bytes > max.path_bytes {
+            return fault(format!("{} bytes for the path of a field", max.path_bytes));
+        } else if self.values > max.values {
+            return fault(format!("{} values for {subject}", max.values));
+        } else if self.text_bytes > max.text_bytes {
+            return fault(format!("{} bytes for {subject}", max.text_bytes));
         }
         for (key, child) in value.as_object().into_iter().flatten() {
             self.text_bytes += key.len();
@@ -81,27 +146,19 @@ pub(crate) fn item_key(item: &Value) -> Option<&str> {
     item.get("name").or(item.get("path"))?.as_str()
 }
 
-/// Checks a document against the limits, in time that is linear in its size.
-///
-/// # Errors
-/// Returns the first limit that is exceeded, with a path that starts with `root`.
-pub fn check(root: &str, document: &Value) -> Result<(), Fault> {
-    Usage::default().add(document, 0, 0).map_err(|fault| within(root, fault))
-}
-
-fn count_values(value: &Value) -> usize {
-    let fields = value.as_object().into_iter().flat_map(serde_json::Map::values);
-    1 + fields.chain(value.as_array().into_iter().flatten()).map(count_values).sum::<usize>()
-}
-
 impl ClusterSpec {
-    /// Checks the spec's size and its free-form fields against the limits. Call this before any other
-    /// work on an untrusted spec.
+    /// Checks a spec that did not come from [`Self::from_value`] against the same limits. Call this
+    /// before any other work on it.
     ///
     /// # Errors
     /// Returns the first limit that is exceeded, with its path.
     pub fn check_size(&self) -> Result<(), Fault> {
-        let mut usage = Usage::default();
+        self.check_free_form_fields()?;
+        Document::new("spec", self.to_json(), Limits::SPEC).map(drop)
+    }
+
+    pub(crate) fn check_free_form_fields(&self) -> Result<(), Fault> {
+        let mut usage = Usage::new(Limits::FREE_FORM);
         for (name, fields) in self.kubeadm.trees() {
             usage.add(fields, 0, 0).map_err(|fault| within(&format!("spec.kubeadm.{name}"), fault))?;
         }
@@ -109,10 +166,6 @@ impl ClusterSpec {
             for (name, fields) in [("kubelet", &pool.kubelet), ("maxUnavailable", &pool.max_unavailable)] {
                 usage.add(fields, 0, 0).map_err(|fault| within(&format!("spec.pools[{at}].{name}"), fault))?;
             }
-        }
-        if count_values(&self.to_json()) > SPEC_VALUES_MAX {
-            let problem = format!("exceeds the limit of {SPEC_VALUES_MAX} values");
-            return Err(Fault { field: "spec".to_owned(), problem });
         }
         Ok(())
     }
@@ -132,17 +185,18 @@ mod tests {
     #[test]
     fn each_limit_is_exact_and_its_error_names_the_limit_and_the_path() {
         type Build = fn(usize) -> Value;
+        let (max, check) = (Limits::FREE_FORM, |value| Document::new("root", value, Limits::FREE_FORM).map(drop));
         let cases: [(usize, Build, &str); 6] = [
-            (DEPTH_MAX, |depth| (0..depth).fold(json!(1), |inner, _| json!([inner])), "root[0][0]"),
+            (max.depth, |depth| (0..depth).fold(json!(1), |inner, _| json!([inner])), "root[0][0]"),
             (KEY_BYTES_MAX, |bytes| json!({ "a": { "k".repeat(bytes): 1 } }), "root.a.kkk"),
             (KEY_BYTES_MAX, |bytes| json!({ "a": [{ "name": "k".repeat(bytes) }] }), "root.a[0]"),
-            (PATH_BYTES_MAX, |bytes| json!({ "a".repeat(300): { "b".repeat(bytes - 300): 1 } }), "root.aaa"),
-            (VALUES_MAX, |count| mk_fields(count - 1), "root.f"),
-            (TEXT_BYTES_MAX, |bytes| json!({ "a": "x".repeat(bytes - 1) }), "root.a"),
+            (max.path_bytes, |bytes| json!({ "a".repeat(300): { "b".repeat(bytes - 300): 1 } }), "root.aaa"),
+            (max.values, |count| mk_fields(count - 1), "root.f"),
+            (max.text_bytes, |bytes| json!({ "a": "x".repeat(bytes - 1) }), "root.a"),
         ];
         for (limit, build, path) in cases {
-            assert_eq!(check("root", &build(limit)), Ok(()));
-            let error = check("root", &build(limit + 1)).unwrap_err().to_string();
+            assert_eq!(check(build(limit)), Ok(()));
+            let error = check(build(limit + 1)).unwrap_err().to_string();
             assert!(error.starts_with(path) && error.contains(&format!("limit of {limit} ")), "{error}");
             assert!(error.len() < 300, "{error}");
         }
@@ -150,17 +204,20 @@ mod tests {
 
     #[test]
     fn all_free_form_fields_of_a_spec_share_one_limit() {
-        let pool = Pool { kubelet: mk_fields(VALUES_MAX / 2), ..Pool::new("w", Role::Worker) };
+        let pool = Pool { kubelet: mk_fields(Limits::FREE_FORM.values / 2), ..Pool::new("w", Role::Worker) };
         let mut spec = ClusterSpec { name: "prod".into(), pools: vec![pool], ..ClusterSpec::default() };
         assert_eq!(spec.faults(), []);
-        spec.kubeadm.proxy = mk_fields(VALUES_MAX / 2);
+        spec.kubeadm.proxy = mk_fields(Limits::FREE_FORM.values / 2);
         assert!(spec.faults()[0].field.starts_with("spec.pools[0].kubelet.f"));
         assert_eq!(ClusterSpec::from_json(&spec.to_json().to_string()).err(), spec.faults().pop());
     }
 
     #[test]
     fn typed_fields_count_towards_the_size_of_a_spec() {
-        let spec = ClusterSpec { maintenance: vec![String::new(); SPEC_VALUES_MAX], ..ClusterSpec::default() };
-        assert_eq!(spec.check_size().unwrap_err().to_string(), "spec: exceeds the limit of 100000 values");
+        let spec = ClusterSpec { maintenance: vec![String::new(); Limits::SPEC.values], ..ClusterSpec::default() };
+        let error = spec.check_size().unwrap_err();
+        assert!(error.field.starts_with("spec.maintenance[35"), "{error}");
+        assert_eq!(error.problem, "exceeds the limit of 36000 values for a cluster file");
+        assert_eq!(ClusterSpec::from_value(spec.to_json()).err(), Some(error));
     }
 }

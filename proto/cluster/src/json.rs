@@ -7,6 +7,7 @@ use serde::de::{
 use serde::forward_to_deserialize_any;
 use serde_json::{Error, Value};
 
+use crate::document::{Document, Limits};
 use crate::{ClusterSpec, check::Fault};
 
 impl ClusterSpec {
@@ -16,11 +17,19 @@ impl ClusterSpec {
     /// # Errors
     /// Returns the first field that cannot be parsed or exceeds a [size limit](crate::document), with the reason.
     pub fn from_json(text: &str) -> Result<Self, Fault> {
-        let fault = |field: String, error: &Error| Fault { field, problem: error.to_string() };
-        let document: Value = serde_json::from_str(text).map_err(|error| fault("spec".to_owned(), &error))?;
-        let spec: Self = serde_path_to_error::deserialize(document)
-            .map_err(|error| fault(format!("spec.{}", error.path()), error.inner()))?;
-        spec.check_size().map(|()| spec)
+        let value = serde_json::from_str(text);
+        Self::from_value(value.map_err(|error| Fault { field: "spec".to_owned(), problem: error.to_string() })?)
+    }
+
+    /// Converts a user-written spec, as [`Self::from_json`] does for text.
+    ///
+    /// # Errors
+    /// Returns the errors of [`Self::from_json`].
+    pub fn from_value(value: Value) -> Result<Self, Fault> {
+        let document = Document::new("spec", value, Limits::SPEC)?;
+        let spec: Self = serde_path_to_error::deserialize(document.into_value())
+            .map_err(|error| Fault { field: format!("spec.{}", error.path()), problem: error.inner().to_string() })?;
+        spec.check_free_form_fields().map(|()| spec)
     }
 
     /// Returns the JSON form in which the spec is sent and stored.

@@ -294,6 +294,9 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
+/// The nodes that a cluster file declares, each with its pool.
+pub type NamedNodes<'a> = std::collections::BTreeMap<&'a NodeName, (&'a Pool, &'a NamedNode)>;
+
 impl ClusterSpec {
     /// Fills in defaults, so that equivalent specs compare equal.
     pub fn complete(&mut self) {
@@ -355,6 +358,12 @@ impl ClusterSpec {
     #[must_use]
     pub fn named_node(&self, name: &NodeName) -> Option<(&Pool, &NamedNode)> {
         self.named_nodes().find(|(_, node)| node.name == *name)
+    }
+
+    /// Indexes the declared nodes, for callers that look up many.
+    #[must_use]
+    pub fn nodes_by_name(&self) -> NamedNodes<'_> {
+        self.named_nodes().map(|(pool, node)| (&node.name, (pool, node))).collect()
     }
 
     /// Returns all declared nodes, each with its pool.

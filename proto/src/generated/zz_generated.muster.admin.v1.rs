@@ -2034,7 +2034,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateClusterSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2079,7 +2079,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ImportClusterSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2128,7 +2128,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetClusterCredentialsSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2173,7 +2173,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApplyClusterSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2218,7 +2218,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListClustersSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2263,7 +2263,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteClusterSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2309,7 +2309,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RemoveEtcdMemberSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2360,7 +2360,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = IssueClusterCertificateSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2408,7 +2408,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TakeEtcdSnapshotSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2455,7 +2455,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RestoreClusterSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2503,7 +2503,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExportEtcdSnapshotSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2549,7 +2549,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RenewCertificatesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2595,7 +2595,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PlanUpgradeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2641,7 +2641,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = UpgradeClusterSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2687,7 +2687,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PauseMaintenanceSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2733,7 +2733,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ResumeMaintenanceSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2778,7 +2778,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CancelRolloutSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2824,7 +2824,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AcceptEtcdDataSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -2870,7 +2870,7 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PinEtcdSnapshotSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4299,7 +4299,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListNodesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4344,7 +4344,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApproveNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4389,7 +4389,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApproveNodesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4432,7 +4432,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DenyNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4475,7 +4475,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RetryNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4520,7 +4520,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RemoveNodesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4563,7 +4563,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ForgetNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4609,7 +4609,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RemovePendingNodesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4652,7 +4652,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = LockNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4695,7 +4695,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = UnlockNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4738,7 +4738,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AdoptNodeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4783,7 +4783,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WipeDiskSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4828,7 +4828,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = MaintainNodesSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -4874,7 +4874,7 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FollowLogsSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5577,7 +5577,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GenerateTokenSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5622,7 +5622,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateTokenSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5667,7 +5667,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListTokensSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5712,7 +5712,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RevokeTokenSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5757,7 +5757,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RenewTokenSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5803,7 +5803,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateJoinCommandSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -5849,7 +5849,7 @@ pub mod token_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateServerTokenSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6451,7 +6451,7 @@ pub mod job_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SubmitJobSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6496,7 +6496,7 @@ pub mod job_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListJobsSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6541,7 +6541,7 @@ pub mod job_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CancelJobSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6586,7 +6586,7 @@ pub mod job_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListLocksSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -6631,7 +6631,7 @@ pub mod job_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReleaseLockSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7371,7 +7371,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListServersSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7416,7 +7416,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ApproveServerSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7461,7 +7461,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = PromoteServerSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7506,7 +7506,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RemoveServerSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7551,7 +7551,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TransferLeaderSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7597,7 +7597,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FinishServerUpgradeSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -7643,7 +7643,7 @@ pub mod server_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TakeRaftSnapshotSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8232,7 +8232,7 @@ pub mod user_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListUsersSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8277,7 +8277,7 @@ pub mod user_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AddUserSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8322,7 +8322,7 @@ pub mod user_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RevokeUserSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8367,7 +8367,7 @@ pub mod user_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RenewUserSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8413,7 +8413,7 @@ pub mod user_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateDashboardLinkSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -8846,6 +8846,7 @@ pub mod event {
         PendingNodesRemoved = 10,
         QueueEntryExpired = 11,
         QueueEventsOmitted = 12,
+        NodeEventsOmitted = 400,
         DuplicateHardware = 13,
         DiskMoved = 14,
         DuplicateAgent = 15,
@@ -8959,6 +8960,7 @@ pub mod event {
                 Self::PendingNodesRemoved => "PendingNodesRemoved",
                 Self::QueueEntryExpired => "QueueEntryExpired",
                 Self::QueueEventsOmitted => "QueueEventsOmitted",
+                Self::NodeEventsOmitted => "NodeEventsOmitted",
                 Self::DuplicateHardware => "DuplicateHardware",
                 Self::DiskMoved => "DiskMoved",
                 Self::DuplicateAgent => "DuplicateAgent",
@@ -9066,6 +9068,7 @@ pub mod event {
                 "PendingNodesRemoved" => Some(Self::PendingNodesRemoved),
                 "QueueEntryExpired" => Some(Self::QueueEntryExpired),
                 "QueueEventsOmitted" => Some(Self::QueueEventsOmitted),
+                "NodeEventsOmitted" => Some(Self::NodeEventsOmitted),
                 "DuplicateHardware" => Some(Self::DuplicateHardware),
                 "DiskMoved" => Some(Self::DiskMoved),
                 "DuplicateAgent" => Some(Self::DuplicateAgent),
@@ -9917,7 +9920,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetStatusSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -9963,7 +9966,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10008,7 +10011,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListEventsSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10054,7 +10057,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = WatchEventsSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10100,7 +10103,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TakeBackupSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10148,7 +10151,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RunScheduledBackupSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10194,7 +10197,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExportAuditSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10239,7 +10242,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetCaStatusSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10284,7 +10287,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RotateCaSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10330,7 +10333,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FinishCaRotationSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10375,7 +10378,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetSealSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10420,7 +10423,7 @@ pub mod fleet_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RotateDataKeySvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -10965,7 +10968,7 @@ pub mod artifact_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = UploadArtifactFileSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11010,7 +11013,7 @@ pub mod artifact_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AddArtifactSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11056,7 +11059,7 @@ pub mod artifact_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListArtifactsSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -11102,7 +11105,7 @@ pub mod artifact_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteArtifactSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,

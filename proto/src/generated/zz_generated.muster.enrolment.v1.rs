@@ -797,7 +797,7 @@ pub mod enrolment_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = EnrolSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,
@@ -845,7 +845,7 @@ pub mod enrolment_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = JoinServerSvc(inner);
-                        let codec = crate::codec::SmallBuffers::default();
+                        let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
                                 accept_compression_encodings,

@@ -58,7 +58,7 @@ impl ClusterConfiguration {
         let whole = crate::live_document::parse("ClusterConfiguration", yaml).map_err(|_| ParseConfigurationError)?;
         let options = serde_saphyr::options! { with_snippet: false };
         let read = serde_saphyr::from_str_with_options(yaml, options).map_err(|_| ParseConfigurationError)?;
-        Ok(Self { whole, ..read })
+        Ok(Self { whole: whole.into_value(), ..read })
     }
 
     /// Returns the control-plane endpoint, adding the default port if it was omitted, or `None` if

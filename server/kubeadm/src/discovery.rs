@@ -69,8 +69,7 @@ impl Discovery<'_> {
 
 /// Returns the URL of the first cluster in a kubeconfig, as it is written.
 fn server_of(kubeconfig: &str) -> Option<String> {
-    let options = serde_saphyr::options! { with_snippet: false };
-    let read: serde_json::Value = serde_saphyr::from_str_with_options(kubeconfig, options).ok()?;
+    let read = crate::live_document::parse("kubeconfig", kubeconfig).ok()?;
     read["clusters"][0]["cluster"]["server"].as_str().map(str::to_owned)
 }
 

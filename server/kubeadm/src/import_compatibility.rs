@@ -275,7 +275,8 @@ impl Survey {
 
     /// Returns the cluster's `KubeletConfiguration`, or null if it was not read.
     fn kubelet_fields(&self) -> Value {
-        self.kubelet.as_found().and_then(|text| crate::live_document::parse("kubelet", text).ok()).unwrap_or_default()
+        let document = self.kubelet.as_found().and_then(|text| crate::live_document::parse("kubelet", text).ok());
+        document.unwrap_or_default().into_value()
     }
 
     fn known(&self, configuration: &ClusterConfiguration) -> ClusterHosts {

@@ -1,21 +1,21 @@
 //! Parses the YAML documents in a running cluster's ConfigMaps. Users of that cluster can edit them
 //! without a Muster account, so they are untrusted.
 
-use muster_cluster::{Fault, document};
+use muster_cluster::Fault;
+use muster_cluster::document::{Document, Limits};
 use serde_json::Value;
 
-/// The parser's limit on keys and values, including those that aliases repeat. It is above the limits
-/// of [`document`], whose errors name a path.
-const PARSED_NODES_MAX: usize = 8 * document::VALUES_MAX;
+const LIMITS: Limits = Limits::FREE_FORM;
+/// The parser's limit on keys and values, including those that aliases repeat. It is above
+/// [`LIMITS`], whose errors name a path.
+const PARSED_NODES_MAX: usize = 8 * LIMITS.values;
 /// The parser's limit on text, in bytes, including what aliases repeat. A ConfigMap holds 1 MiB.
 const PARSED_BYTES_MAX: usize = 1024 * 1024;
 
-/// Parses a YAML mapping that is within the limits of [`document`].
-///
-/// # Errors
-/// Returns the problem, with a path that starts with `root`. It quotes no value.
-pub fn parse(root: &str, yaml: &str) -> Result<Value, Fault> {
-    let options = serde_saphyr::options! {
+/// Returns the options that bound the parser's memory, and keep the input out of its errors.
+#[must_use]
+pub fn parser_options() -> serde_saphyr::Options {
+    serde_saphyr::options! {
         with_snippet: false,
         budget: serde_saphyr::budget! {
             max_nodes: PARSED_NODES_MAX,
@@ -23,18 +23,23 @@ pub fn parse(root: &str, yaml: &str) -> Result<Value, Fault> {
             max_recorded_anchor_events: 2 * PARSED_NODES_MAX,
             max_recorded_anchor_bytes: PARSED_BYTES_MAX,
         },
-    };
-    let parsed = serde_saphyr::from_str_with_options(yaml, options).ok().filter(Value::is_object);
+    }
+}
+
+/// Parses a YAML mapping that is within [`Limits::FREE_FORM`].
+///
+/// # Errors
+/// Returns the problem, with a path that starts with `root`. It quotes no value.
+pub fn parse(root: &str, yaml: &str) -> Result<Document, Fault> {
+    let parsed = serde_saphyr::from_str_with_options(yaml, parser_options()).ok().filter(Value::is_object);
     let parsed = parsed.ok_or_else(|| Fault {
         field: root.to_owned(),
         problem: format!(
             "is not a YAML mapping of at most {} levels, {} values and {} bytes",
-            document::DEPTH_MAX,
-            document::VALUES_MAX,
-            document::TEXT_BYTES_MAX
+            LIMITS.depth, LIMITS.values, LIMITS.text_bytes
         ),
     })?;
-    document::check(root, &parsed).map(|()| parsed)
+    Document::new(root, parsed, LIMITS)
 }
 
 #[cfg(test)]

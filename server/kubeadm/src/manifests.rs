@@ -6,7 +6,7 @@ use std::io::{self, Read as _, Write as _};
 
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use muster_secrets::seal::SECRET_BYTES_MAX;
-use serde_json::{Value, json};
+use serde_json::Value;
 use zeroize::Zeroizing;
 
 /// The maximum total size of a cluster's manifest files, in bytes. They must fit in one 4 MiB
@@ -15,11 +15,18 @@ pub const FILES_BYTES_MAX: usize = 3 << 20;
 /// The maximum size of the objects as JSON, in bytes. It bounds the memory used for decompression.
 const JSON_BYTES_MAX: usize = 2 << 20;
 
+/// The maximum number of keys and values in one YAML document, including those that aliases repeat.
+/// A parsed document takes up to 100 times the memory of its text. Large CustomResourceDefinitions
+/// have about 25,000.
+const DOCUMENT_NODES_MAX: usize = 60_000;
+
 const ADVICE: &str = "keep the network plugin here, and apply the rest with kubectl";
 
 /// Kubernetes objects in file order. Each has an `apiVersion`, a `kind` and a name.
+///
+/// They are kept as lines of JSON, so that only one at a time is held in parsed form.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Objects(Vec<Value>);
+pub struct Objects(Zeroizing<String>);
 
 impl Objects {
     /// Parses manifest files, each given as its name and its YAML or JSON content. Lists are
@@ -29,7 +36,7 @@ impl Objects {
     /// Returns a message with the file name and position if a file is invalid, or if the files are
     /// too large.
     pub fn read<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
-        let (mut objects, mut bytes) = (Vec::new(), 0);
+        let (mut objects, mut bytes) = (Self::default(), 0);
         for (name, text) in files {
             bytes += text.len();
             if bytes > FILES_BYTES_MAX {
@@ -38,15 +45,42 @@ impl Objects {
                     FILES_BYTES_MAX >> 20
                 ));
             }
-            objects.extend(read_file(text).map_err(|problem| format!("{name}: {problem}"))?);
+            objects.read_file(text).map_err(|problem| format!("{name}: {problem}"))?;
         }
-        Ok(Self(objects))
+        Ok(objects)
     }
 
-    /// Returns the objects, which may contain Secrets.
+    fn read_file(&mut self, text: &str) -> Result<(), String> {
+        let (mut reader, mut number) = (text.as_bytes(), 0);
+        for document in serde_saphyr::read_with_options::<_, Value>(&mut reader, parser_options()) {
+            for object in list_items(document.map_err(|error| describe(&error))?) {
+                number += 1;
+                check_object(&object).map_err(|problem| format!("object {number} {problem}"))?;
+                self.push(&object)?;
+            }
+        }
+        if number == 0 { Err("it holds no Kubernetes object".to_owned()) } else { Ok(()) }
+    }
+
+    fn push(&mut self, object: &Value) -> Result<(), String> {
+        let line = Zeroizing::new(object.to_string());
+        if self.0.len() + line.len() >= JSON_BYTES_MAX {
+            return Err(format!("the manifests take more than {} KiB as JSON: {ADVICE}", JSON_BYTES_MAX / 1024));
+        }
+        self.0.extend([line.as_str(), "\n"]);
+        Ok(())
+    }
+
+    /// Returns the number of objects.
     #[must_use]
-    pub fn expose(&self) -> &[Value] {
-        &self.0
+    pub fn count(&self) -> usize {
+        self.0.lines().count()
+    }
+
+    /// Parses the objects, which may contain Secrets, one at a time.
+    pub fn expose(&self) -> impl Iterator<Item = Value> + Clone + Send + '_ {
+        // Each line was written from a value. The parser's limit on nesting is below serde_json's.
+        self.0.lines().filter_map(|line| serde_json::from_str(line).ok())
     }
 
     /// Returns the images of the DaemonSets that run on every Linux node, such as a network plugin,
@@ -54,114 +88,126 @@ impl Objects {
     #[must_use]
     pub fn node_images(&self) -> Vec<String> {
         let is_linux = |(label, value): (&String, &Value)| label == "kubernetes.io/os" && value == "linux";
-        let pods = self.0.iter().filter(|it| it["kind"] == "DaemonSet").map(|it| &it["spec"]["template"]["spec"]);
-        let pods = pods.filter(|pod| pod["nodeSelector"].as_object().into_iter().flatten().all(is_linux));
-        let mut seen = std::collections::BTreeSet::new();
-        let images = pods.flat_map(pulled_images).map(|(image, _policy)| image);
-        images.filter(|image| seen.insert(*image)).map(str::to_owned).collect()
+        let (mut seen, mut images) = (std::collections::BTreeSet::new(), Vec::new());
+        for daemon_set in self.expose().filter(|it| it["kind"] == "DaemonSet") {
+            let pod = &daemon_set["spec"]["template"]["spec"];
+            if pod["nodeSelector"].as_object().into_iter().flatten().all(is_linux) {
+                images.extend(pulled_images(pod).map(|(image, _policy)| image).filter(|it| seen.insert(it.clone())));
+            }
+        }
+        images
     }
 
     /// Returns the image and the `imagePullPolicy`, if set, of each container that may run on a Linux
     /// node of `architecture`, such as `amd64`. Omits images that must never be pulled.
     #[must_use]
-    pub fn images(&self, architecture: &str) -> Vec<(&str, Option<&str>)> {
+    pub fn images(&self, architecture: &str) -> Vec<(String, Option<String>)> {
         let places = ["/spec", "/spec/template/spec", "/spec/jobTemplate/spec/template/spec"];
-        let pods = self.0.iter().flat_map(|object| places.map(|place| object.pointer(place))).flatten();
         let allows =
             |pod: &Value, label: &str, value: &str| pod["nodeSelector"].get(label).is_none_or(|it| it == value);
-        pods.filter(|pod| allows(pod, "kubernetes.io/os", "linux") && allows(pod, "kubernetes.io/arch", architecture))
-            .flat_map(pulled_images)
-            .collect()
+        let may_run =
+            |pod: &&Value| allows(pod, "kubernetes.io/os", "linux") && allows(pod, "kubernetes.io/arch", architecture);
+        let mut images = Vec::new();
+        for object in self.expose() {
+            images.extend(
+                places.iter().filter_map(|place| object.pointer(place)).filter(may_run).flat_map(pulled_images),
+            );
+        }
+        images
     }
 
-    /// Serializes and compresses the objects, so that they can be encrypted and stored.
+    /// Compresses the objects, so that they can be encrypted and stored.
     ///
     /// # Errors
-    /// Returns a message if the JSON or the compressed data exceeds its size limit.
+    /// Returns a message if the compressed data exceeds its size limit.
     pub fn pack(&self) -> Result<Zeroizing<Vec<u8>>, String> {
-        let too_large = |form: &str, bytes: usize, max: usize| {
-            format!(
-                "the manifests take {} KiB {form}, but the limit is {} KiB: {ADVICE}",
-                bytes.div_ceil(1024),
-                max / 1024
-            )
-        };
-        let text = Zeroizing::new(json!(self.0).to_string());
-        if text.len() > JSON_BYTES_MAX {
-            return Err(too_large("as JSON", text.len(), JSON_BYTES_MAX));
-        }
         let mut packer = DeflateEncoder::new(Vec::new(), Compression::default());
-        let packed = packer.write_all(text.as_bytes()).and_then(|()| packer.finish());
+        let packed = packer.write_all(self.0.as_bytes()).and_then(|()| packer.finish());
         let packed = Zeroizing::new(packed.map_err(|error| error.to_string())?);
         if packed.len() > SECRET_BYTES_MAX {
-            return Err(too_large("compressed", packed.len(), SECRET_BYTES_MAX));
+            let (size, max) = (packed.len().div_ceil(1024), SECRET_BYTES_MAX / 1024);
+            return Err(format!("the manifests take {size} KiB compressed, but the limit is {max} KiB: {ADVICE}"));
         }
         Ok(packed)
     }
 
-    /// Decompresses and parses the output of [`Objects::pack`].
+    /// Decompresses the output of [`Objects::pack`].
     ///
     /// # Errors
     /// Returns an error if the data is corrupt.
     pub fn unpack(packed: &[u8]) -> io::Result<Self> {
-        let mut text = Zeroizing::new(Vec::new());
-        DeflateDecoder::new(packed).take(JSON_BYTES_MAX as u64).read_to_end(&mut text)?;
-        serde_json::from_slice(&text).map(Self).map_err(|_| io::Error::other("stored manifests can't be read"))
+        let mut text = Zeroizing::new(String::new());
+        DeflateDecoder::new(packed).take(JSON_BYTES_MAX as u64).read_to_string(&mut text)?;
+        Ok(Self(text))
     }
 
     /// Returns the values of all Secrets, so that they can be redacted from kubectl and API server
     /// output.
     #[must_use]
     pub fn secret_values(&self) -> Vec<Zeroizing<String>> {
-        let values = self.0.iter().flat_map(secret_values).filter_map(Value::as_str);
-        values.map(|value| Zeroizing::new(value.to_owned())).collect()
+        let mut values = Vec::new();
+        for object in self.expose() {
+            values.extend(secret_values(&object).filter_map(Value::as_str).map(|it| Zeroizing::new(it.to_owned())));
+        }
+        values
     }
 }
 
 /// Returns the image and pull policy of each container in a Pod spec, unless the policy is `Never`.
-fn pulled_images(pod: &Value) -> impl Iterator<Item = (&str, Option<&str>)> {
+fn pulled_images(pod: &Value) -> impl Iterator<Item = (String, Option<String>)> + '_ {
     let containers =
         ["initContainers", "containers"].map(|field| pod[field].as_array()).into_iter().flatten().flatten();
     let images = containers.filter_map(|it| Some((it["image"].as_str()?, it["imagePullPolicy"].as_str())));
-    images.filter(|(_, policy)| *policy != Some("Never"))
+    images.filter(|(_, policy)| *policy != Some("Never")).map(|(image, policy)| (image.into(), policy.map(Into::into)))
 }
 
-fn read_file(text: &str) -> Result<Vec<Value>, String> {
+fn parser_options() -> serde_saphyr::Options {
     // Match kubectl: `defaultMode: 0400` is octal, and the last of duplicate keys wins.
-    let options = serde_saphyr::options! {
+    serde_saphyr::options! {
         with_snippet: false,
         emit_comments: false,
         legacy_octal_numbers: true,
         duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
-    };
-    let documents: Vec<Value> = serde_saphyr::from_multiple_with_options(text, options).map_err(|error| {
-        // The parser's message may quote the file, so report only the line.
-        let line = error.location().map(|at| format!(" at line {}", at.line())).unwrap_or_default();
+        budget: serde_saphyr::budget! {
+            max_nodes: DOCUMENT_NODES_MAX,
+            max_total_scalar_bytes: FILES_BYTES_MAX,
+            max_recorded_anchor_events: DOCUMENT_NODES_MAX,
+            max_recorded_anchor_bytes: FILES_BYTES_MAX,
+        },
+    }
+}
+
+/// Describes a parser error by its line only, because the parser's message may quote the file.
+fn describe(error: &serde_saphyr::Error) -> String {
+    let line = error.location().map(|at| format!(" at line {}", at.line())).unwrap_or_default();
+    if matches!(error, serde_saphyr::Error::Budget { .. }) {
+        format!(
+            "the YAML document{line} exceeds the limit of {DOCUMENT_NODES_MAX} keys and values, or has too many \
+             aliases or levels: split a List into documents, or {ADVICE}"
+        )
+    } else {
         format!("it can't be read as YAML{line}")
-    })?;
-    let items = |mut document: Value| {
-        let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
-        match document.get_mut("items") {
-            Some(Value::Array(items)) if is_list => std::mem::take(items),
-            _ => vec![document],
-        }
-    };
-    let objects: Vec<Value> = documents.into_iter().filter(|document| !document.is_null()).flat_map(items).collect();
-    if objects.is_empty() {
-        return Err("it holds no Kubernetes object".to_owned());
     }
-    for (number, object) in (1_usize..).zip(&objects) {
-        let lacks = |field: &&str| object.pointer(field).and_then(Value::as_str).is_none_or(str::is_empty);
-        if let Some(field) = ["/apiVersion", "/kind", "/metadata/name"].into_iter().find(lacks) {
-            let field = field[1..].replace('/', ".");
-            return Err(format!("object {number} has no {field}; render a chart or a kustomization first"));
-        }
-        // The API server would quote a non-string value in its error.
-        if secret_values(object).any(|value| !value.is_string() && !value.is_null()) {
-            return Err(format!("object {number} is a Secret with a non-string value: put it in quotes"));
-        }
+}
+
+fn list_items(mut document: Value) -> Vec<Value> {
+    let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
+    match document.get_mut("items") {
+        Some(Value::Array(items)) if is_list => std::mem::take(items),
+        _ => vec![document],
     }
-    Ok(objects)
+}
+
+fn check_object(object: &Value) -> Result<(), String> {
+    let lacks = |field: &&str| object.pointer(field).and_then(Value::as_str).is_none_or(str::is_empty);
+    if let Some(field) = ["/apiVersion", "/kind", "/metadata/name"].into_iter().find(lacks) {
+        return Err(format!("has no {}; render a chart or a kustomization first", field[1..].replace('/', ".")));
+    }
+    // The API server would quote a non-string value in its error.
+    if secret_values(object).any(|value| !value.is_string() && !value.is_null()) {
+        return Err("is a Secret with a non-string value: put it in quotes".to_owned());
+    }
+    Ok(())
 }
 
 fn secret_values(object: &Value) -> impl Iterator<Item = &Value> {
@@ -174,6 +220,7 @@ mod tests {
     use std::fmt::Write as _;
 
     use base64::{Engine as _, engine::general_purpose::STANDARD};
+    use serde_json::json;
 
     use super::*;
 
@@ -183,13 +230,27 @@ mod tests {
         Objects::read([("cni.yaml", text)])
     }
 
+    fn mk_objects(values: &[Value]) -> Objects {
+        let mut objects = Objects::default();
+        values.iter().for_each(|value| objects.push(value).unwrap());
+        objects
+    }
+
+    #[test]
+    fn limit_on_values_applies_to_each_document() {
+        let object = |count| format!("{SECRET}list: [{}]\n---\n", "1,".repeat(count));
+        assert_eq!(read(&object(DOCUMENT_NODES_MAX / 2).repeat(2)).unwrap().count(), 2);
+        let error = read(&object(DOCUMENT_NODES_MAX)).err().unwrap();
+        assert!(error.starts_with("cni.yaml: the YAML document at line 5 exceeds the limit of 60000"), "{error}");
+    }
+
     #[test]
     fn node_images_are_those_of_daemon_sets_for_all_linux_nodes() {
         let workload = |kind: &str, pod: Value| json!({ "kind": kind, "spec": { "template": { "spec": pod } } });
         let containers =
             json!([{ "image": "cni" }, { "image": "node" }, { "image": "local", "imagePullPolicy": "Never" }]);
         let linux = json!({ "kubernetes.io/os": "linux" });
-        let objects = Objects(vec![
+        let objects = mk_objects(&[
             workload(
                 "DaemonSet",
                 json!({ "nodeSelector": linux, "initContainers": [{ "image": "cni" }], "containers": containers }),
@@ -205,14 +266,15 @@ mod tests {
         let pod =
             |image: &str, selector: Value| json!({ "nodeSelector": selector, "containers": [{ "image": image }] });
         let template = |pod: Value| json!({ "spec": { "template": { "spec": pod } } });
-        let objects = Objects(vec![
+        let objects = mk_objects(&[
             json!({ "spec": { "containers": [{ "image": "pod", "imagePullPolicy": "Always" }] } }),
             template(pod("driver", json!({ "gpu": "true", "kubernetes.io/arch": "amd64" }))),
             template(pod("arm", json!({ "kubernetes.io/arch": "arm64" }))),
             template(pod("windows", json!({ "kubernetes.io/os": "windows" }))),
             json!({ "spec": { "jobTemplate": template(pod("cron", Value::Null)) } }),
         ]);
-        assert_eq!(objects.images("amd64"), [("pod", Some("Always")), ("driver", None), ("cron", None)]);
+        let expected = [("pod", Some("Always")), ("driver", None), ("cron", None)];
+        assert_eq!(objects.images("amd64"), expected.map(|(image, policy)| (image.into(), policy.map(Into::into))));
     }
 
     #[test]
@@ -222,7 +284,7 @@ mod tests {
         let text =
             format!("{comments}---\n---\n{SECRET}{comments}mode: 0400\nword: '0400'\na: 1\na: 2\n---\n{list}\n---\n");
         let objects = read(&text).unwrap();
-        let [secret, pod] = objects.expose() else { panic!("{} objects", objects.expose().len()) };
+        let [secret, pod] = <[Value; 2]>::try_from(Vec::from_iter(objects.expose())).unwrap();
         assert_eq!([&secret["mode"], &secret["word"], &secret["a"]], [&json!(256), &json!("0400"), &json!(2)]);
         assert_eq!(pod["kind"], "Pod");
         assert_eq!(objects.secret_values(), [Zeroizing::new("hunter2".to_owned())]);
@@ -248,10 +310,10 @@ mod tests {
     fn manifests_are_accepted_up_to_the_size_limit_and_rejected_above_it() {
         let mut text = "apiVersion: v1\nkind: CustomResourceDefinition\nmetadata: { name: a }\n".to_owned();
         (0..40).for_each(|depth| writeln!(text, "{:depth$}properties:", "").unwrap());
-        for field in 0..12_000 {
+        for field in 0..9_000 {
             writeln!(
                 text,
-                "{:40}f{field}: {{ type: string, description: Field {field} is described at some length here. }}",
+                "{:40}f{field}: {{ type: string, description: Field {field} is described at some length here, as the fields of real definitions are described. }}",
                 ""
             )
             .unwrap();
@@ -259,10 +321,10 @@ mod tests {
         assert!(text.len() > 1_400_000 && read(&text).unwrap().pack().is_ok());
         assert!(read(&"#".repeat(FILES_BYTES_MAX + 1)).err().unwrap().contains("larger than 3 MiB"));
         let secret = json!({ "kind": "Secret", "data": { "key": "a".repeat(JSON_BYTES_MAX) } });
-        assert!(Objects(vec![secret]).pack().err().unwrap().contains("KiB as JSON"));
+        assert!(Objects::default().push(&secret).err().unwrap().contains("KiB as JSON"));
         let mut noise = vec![0; SECRET_BYTES_MAX + 1];
         aws_lc_rs::rand::fill(&mut noise).unwrap();
-        let refused = Objects(vec![STANDARD.encode(noise).into()]).pack().err().unwrap();
+        let refused = mk_objects(&[STANDARD.encode(noise).into()]).pack().err().unwrap();
         assert!(refused.contains("the limit is 512 KiB"), "{refused}");
     }
 }

@@ -81,7 +81,7 @@ pub(crate) async fn apply(
     let managed = take_contents(Some(&mut managed)).into_iter().flatten().collect();
     let (request, mut body) = read_mutation(server, request)?;
     let tokens = token::parse_node_tokens(&mut body).map_err(operation_status)?;
-    let nodes: Vec<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
+    let nodes: std::collections::BTreeSet<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
     let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
     let wire_spec = (&spec).into();
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);

@@ -72,7 +72,7 @@ impl ValidatedManifests {
         let Some(change) = self.change(server, &cluster)? else { return Ok(None) };
         let revision = cluster.manifests.map_or(0, |manifests| manifests.secret.revision) + 1;
         let secret = Secret::Manifests(id).seal(&server.keys()?.sealer, revision, &self.packed)?;
-        let objects = u32::try_from(self.objects.expose().len()).unwrap_or(u32::MAX);
+        let objects = u32::try_from(self.objects.count()).unwrap_or(u32::MAX);
         // The call's own request ID is used by the command that stores the spec.
         let request = Request { id: format!("{}/manifests", request.id), ..request };
         let images = self.objects.node_images().into_iter().filter(|image| image.len() <= limits::IMAGE_BYTES_MAX);

@@ -23,8 +23,8 @@ use crate::{context::OperationError, maintenance::cluster_version};
 /// later.
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
     let wire = wire.filter(|spec| *spec != WireSpec::default());
-    let json = wire.ok_or_else(|| OperationError::invalid("spec", "is required"))?.to_json().to_string();
-    let spec = ClusterSpec::from_json(&json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
+    let json = wire.ok_or_else(|| OperationError::invalid("spec", "is required"))?.to_json();
+    let spec = ClusterSpec::from_value(json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
     // An imported cluster's stored feature gates are merged into these before the spec is checked.
     let gates = &spec.kubeadm.cluster["featureGates"];
     if !gates.is_null() && !gates.is_object() {

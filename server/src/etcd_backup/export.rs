@@ -14,7 +14,6 @@ use muster_cluster::{
 };
 use muster_state::{ClusterId, command::ReleaseSnapshot, record::Snapshot};
 use muster_trust::snapshot::{HostFile, Preamble, tar_header};
-use serde_json::Value;
 use tar::Builder;
 use zeroize::Zeroizing;
 
@@ -91,7 +90,8 @@ impl Export {
 /// `ClusterConfiguration` and `KubeletConfiguration`, which take precedence.
 fn kubeadm_yaml(rendered: &str, preamble: &Preamble) -> Zeroizing<String> {
     // Parsing fails for several documents, so a node cannot add any.
-    let is_kind = |text: &str, kind: &str| serde_saphyr::from_str::<Value>(text).is_ok_and(|it| it["kind"] == kind);
+    let is_kind =
+        |text: &str, kind: &str| muster_kubeadm::live_document::parse(kind, text).is_ok_and(|it| it["kind"] == kind);
     let mut documents: Vec<&str> = rendered.split("\n---\n").collect();
     let [has_cluster, _] = [
         ("ClusterConfiguration", preamble.cluster_configuration.as_slice()),

@@ -62,7 +62,7 @@ pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
 pub async fn bind_users(server: &Server, cluster: &Cluster) -> Result<(), String> {
     let identity = Identity::Administrator("binding the users' groups");
     let client = connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
-    apply(&client, &user_rbac::bindings()).await?;
+    apply(&client, user_rbac::bindings().into_iter()).await?;
     let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::UserBindings };
     server.store.propose(done).await.map_err(|err| err.to_string())
 }
@@ -88,14 +88,15 @@ fn redact(text: &str, secret: &str) -> String {
 }
 
 /// Applies all objects and, like kubectl, continues after one is rejected. Returns the first error.
-pub(super) async fn apply(client: &Client, objects: &[Value]) -> Result<(), String> {
-    let (first, rest): (Vec<&Value>, Vec<&Value>) =
-        objects.iter().partition(|one| APPLIED_FIRST.iter().any(|kind| one["kind"] == *kind));
+pub(super) async fn apply(client: &Client, objects: impl Iterator<Item = Value> + Clone) -> Result<(), String> {
     let (mut kinds, mut outcome) = (BTreeMap::new(), Ok(()));
-    for group in [first, rest] {
+    for is_first_pass in [true, false] {
         let deadline = Instant::now() + DISCOVERY_TIMEOUT;
-        for one in group {
-            let Err(error) = apply_one(client, one, &mut kinds, deadline).await else { continue };
+        for one in objects.clone() {
+            if APPLIED_FIRST.iter().any(|kind| one["kind"] == *kind) != is_first_pass {
+                continue;
+            }
+            let Err(error) = apply_one(client, &one, &mut kinds, deadline).await else { continue };
             let [kind, name] = [&one["kind"], &one["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
             outcome = outcome.and(Err(format!("{kind} {name}: {error}")));
             if error.to_link().0 == LinkCondition::Unreachable {

@@ -154,7 +154,7 @@ async fn disable_addon(
     let unreadable = || LinkError::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
     let config = muster_kubeadm::live_document::parse("", text(&map["data"]["ClusterConfiguration"]));
-    let mut config = config.map_err(|_| unreadable())?;
+    let mut config = config.map_err(|_| unreadable())?.into_value();
     // With the earlier config versions, kubeadm skips add-ons that are not installed.
     if config[addon.field()]["disabled"] == true || WITHOUT_DISABLED.iter().any(|api| config["apiVersion"] == *api) {
         return Ok(());
@@ -189,7 +189,7 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
     let client = connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
     let mut binding = renewals_binding();
     binding["metadata"]["annotations"] = json!({ RESTORED: "true" });
-    manifests::apply(&client, &[binding]).await
+    manifests::apply(&client, [binding].into_iter()).await
 }
 
 /// Records an event that reports corrected cluster settings. `set_again` describes the corrections;

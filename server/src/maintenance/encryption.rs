@@ -65,7 +65,7 @@ impl Source {
 }
 
 fn parse(content: &str) -> Result<Encryption, String> {
-    let options = serde_saphyr::options! { with_snippet: false };
+    let options = muster_kubeadm::live_document::parser_options();
     let config: Value = serde_saphyr::from_str_with_options(content, options).map_err(|error| {
         // The parser's message may quote a key, so report only the line.
         let line = error.location().map(|at| format!(" at line {}", at.line())).unwrap_or_default();

@@ -5,6 +5,7 @@ mod network;
 mod waiting;
 
 use muster_cluster::facts::CLUSTER_MEMBER;
+use muster_proto::Json;
 use muster_proto::admin::v1::{
     CsrRecord, Disconnection as WireDisconnected, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus,
     disconnection::Cause as DisconnectCause, node::HealthProblem as WireProblem, step_status::State as StepState,
@@ -31,8 +32,19 @@ const API_REPORTED: &str = "api-reported";
 /// The prefix of every key fingerprint.
 const SHA256: &str = "sha256:";
 
-/// Renders a node as its API message.
+/// Renders a node as its API message. A report that clients could not decode is omitted, and the node's
+/// message says so.
 pub fn render(state: &State, node: &Node) -> Wire {
+    let mut rendered = render_record(state, node);
+    let facts = Json::decodable(node.facts.clone()).map(|facts| rendered.facts = Some(facts));
+    let report = preflight(state, node).map(Json::decodable).transpose().map(|report| rendered.preflight = report);
+    if let Err(error) = facts.and(report) {
+        rendered.message = format!("cannot show the machine's report ({error}). {}", rendered.message);
+    }
+    rendered
+}
+
+fn render_record(state: &State, node: &Node) -> Wire {
     let location = PoolView::of(state, node);
     let rendered = Wire {
         id: node.id.to_string(),
@@ -46,8 +58,6 @@ pub fn render(state: &State, node: &Node) -> Wire {
         assurance: node.placement().map(|placement| format!("{:?}", placement.assurance)).unwrap_or_default(),
         key_fingerprint: if node.has_verified_key() { node.identity.key.to_string() } else { String::new() },
         facts_revision: node.facts_revision,
-        facts: Some(node.facts.clone().into()),
-        preflight: preflight(state, node).map(Into::into),
         connected: node.attached.is_some(),
         disconnected: node.disconnection().map(disconnected),
         health_problem: state.node_problem(node).map_or(WireProblem::Healthy, health_problem).into(),

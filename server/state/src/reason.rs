@@ -31,6 +31,8 @@ pub enum Reason {
     QueueEntryExpired,
     /// Events about pending machines are being rate-limited.
     QueueEventsOmitted,
+    /// Events about one node are being rate-limited.
+    NodeEventsOmitted,
     /// An enrolling machine has the same hardware identifiers as an existing node.
     DuplicateHardware,
     /// An enrolling machine reports that its disk previously belonged to an existing node.

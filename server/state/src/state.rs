@@ -158,6 +158,12 @@ pub struct Context {
     pub(crate) room: u64,
 }
 
+/// Whether a warning already says that a node's events are being omitted.
+enum Omission {
+    Reported,
+    Unreported,
+}
+
 impl State {
     /// Applies one committed command, and returns its reply and change notifications.
     pub fn apply(&mut self, stamp: Stamp, envelope: CommandEnvelope) -> Applied {
@@ -291,8 +297,44 @@ impl State {
             .filter(|node| node.locked.is_none() && node.has_verified_key() && node.has_joined() && !node.has_left())
     }
 
-    /// Adds an event.
+    /// Adds an event, unless its node has exceeded [`limits::NODE_EVENTS_MAX`].
     pub(crate) fn event(
+        &mut self,
+        warning: bool,
+        reason: Reason,
+        message: Message,
+        cluster: Option<ClusterId>,
+        node: Option<NodeId>,
+    ) {
+        match node.as_ref().filter(|_| cluster.is_some()).map_or(Ok(()), |id| self.check_event_budget(id, reason)) {
+            Ok(()) => self.push_event(warning, reason, message, cluster, node),
+            Err(Omission::Unreported) => {
+                let text = crate::message::msg::node_events_suppressed(&limits::NODE_EVENTS_MAX);
+                self.push_event(true, Reason::NodeEventsOmitted, text, cluster, node);
+            }
+            // A command is audited only if it announces a change.
+            Err(Omission::Reported) => self.changes.extend(node.map(Change::Node)),
+        }
+    }
+
+    fn check_event_budget(&self, node: &NodeId, reason: Reason) -> Result<(), Omission> {
+        // A node must not be able to hide what users do about it.
+        if matches!(reason, Reason::NodeLocked | Reason::NodeUnlocked | Reason::NodeRemoved) {
+            return Ok(());
+        }
+        let recent = self.events.iter().rev().take(limits::NODE_EVENTS_WINDOW);
+        let recent = recent.take_while(|event| self.now_ms.saturating_sub(event.at_ms) < 3_600_000);
+        let mut own = recent.filter(|event| event.node.as_ref() == Some(node));
+        if own.clone().count() < limits::NODE_EVENTS_MAX {
+            Ok(())
+        } else if own.any(|event| event.reason == Reason::NodeEventsOmitted) {
+            Err(Omission::Reported)
+        } else {
+            Err(Omission::Unreported)
+        }
+    }
+
+    fn push_event(
         &mut self,
         warning: bool,
         reason: Reason,

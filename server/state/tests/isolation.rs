@@ -236,16 +236,21 @@ fn node_cannot_take_the_identifiers_of_another_node_or_become_simulated() {
 }
 
 #[test]
-fn reboot_events_are_limited_per_node_and_hour() {
+fn events_are_limited_per_node_and_hour_but_a_lock_is_reported() {
     let mut world = mk_fleet();
+    let count = |world: &World, reason| world.state.events.iter().filter(|event| event.reason == reason).count();
     for round in 1..=2 {
-        for boot in 0..2 * limits::REBOOT_EVENTS_MAX {
-            world.done(RecordHello { boot_id: boot.to_string(), ..world::hello(&id(WORKER), facts(WORKER)) });
-        }
-        let reboots = world.state.events.iter().filter(|event| event.reason == Reason::NodeRebooted);
-        assert_eq!(reboots.count(), round * limits::REBOOT_EVENTS_MAX);
         world.now_ms += world::HOUR_MS;
+        let before = world.state.last_event;
+        for boot in 0..limits::NODE_EVENTS_MAX + 20 {
+            let hello = RecordHello { boot_id: boot.to_string(), ..world::hello(&id(WORKER), facts(WORKER)) };
+            world.state.apply_command(world.now_ms, hello).unwrap();
+        }
+        assert_eq!(world.state.last_event - before, limits::NODE_EVENTS_MAX as u64 + 1);
+        assert_eq!(count(&world, Reason::NodeEventsOmitted), round);
     }
+    world.done(LockNode { node: id(WORKER), reason: String::new() });
+    assert_eq!(count(&world, Reason::NodeLocked), 1);
 }
 
 /// Applies one random action of `c2`'s administrator or machines.

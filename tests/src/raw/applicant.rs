@@ -26,6 +26,8 @@ pub struct Applicant {
     pub sealing: SealingPrivateKey,
     /// The hardware facts that the machine claims.
     pub facts: Facts,
+    /// The kinds of tasks and orders that the machine claims to support.
+    pub job_kinds: &'static [&'static str],
 }
 
 /// The server's response to a signed enrolment request.
@@ -67,7 +69,7 @@ impl Applicant {
             ..Facts::default()
         };
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
-        Ok(Self { key, sealing: SealingPrivateKey::generate()?, facts })
+        Ok(Self { key, sealing: SealingPrivateKey::generate()?, facts, job_kinds: &[] })
     }
 
     /// Returns the SHA-256 fingerprint of the identity key's SPKI.

@@ -48,6 +48,7 @@ impl Attached {
             preflight: Some(preflight.into()),
             generation: node.generation,
             simulated: true,
+            job_kinds: machine.job_kinds.iter().map(ToString::to_string).collect(),
             instance,
             ..Hello::default()
         };

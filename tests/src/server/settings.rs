@@ -61,6 +61,8 @@ pub struct ServerSettings {
     pub traces: String,
     /// The binary to run.
     pub program: Program,
+    /// Additional environment variables of `muster serve`.
+    pub environment: Vec<(&'static str, &'static str)>,
 }
 
 impl Default for ServerSettings {
@@ -73,6 +75,7 @@ impl Default for ServerSettings {
             boot_files: None,
             traces: String::new(),
             program: Program::default(),
+            environment: Vec::new(),
         }
     }
 }

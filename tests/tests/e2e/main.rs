@@ -9,5 +9,6 @@ mod dashboard;
 mod device_keys;
 mod kubernetes;
 mod network_boot;
+mod request_memory;
 mod thousand_agents;
 mod tiles;

@@ -1,19 +1,16 @@
 //! Tests bundles and OS images on real servers: upload, replication, repair, download and deletion.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::admin::v1::UploadArtifactFileRequest;
 use muster_proto::join::v1::{GetArtifactFileRequest, join_service_client::JoinServiceClient};
 use muster_tests::raw::{self, Applicant, Certified, Listener};
-use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, ServerSettings, eventually};
+use muster_tests::{ClusterFile, Fleet, MEDIUM_TIMEOUT, Server, ServerSettings, eventually, write_bundle};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tokio::runtime::Runtime;
-
-const BUNDLE_FILES: &str = "kubeadm kubelet kubectl crictl.tar.gz containerd.tar.gz runc cni-plugins.tar.gz images.tar control-plane-images.tar";
 
 /// Returns the content of a file. `images.tar` takes several chunks of every transfer.
 fn content(name: &str) -> Vec<u8> {
@@ -27,26 +24,6 @@ fn digest(name: &str) -> String {
 
 fn stored(server: &Server, name: &str) -> PathBuf {
     server.data_dir().join("artifacts").join(digest(name))
-}
-
-/// Writes a bundle with tar, and returns its path.
-fn write_bundle(directory: &Path) -> Result<String> {
-    let mut files = Vec::new();
-    for name in BUNDLE_FILES.split(' ') {
-        fs::write(directory.join(name), content(name))?;
-        files.push(json!({ "name": name, "sha256": digest(name), "size": content(name).len() }));
-    }
-    let index = json!({ "kind": "bundle", "name": "v1.36.2", "architecture": "x86_64", "files": files });
-    fs::write(directory.join("index.json"), index.to_string())?;
-    let mut tar = Command::new("tar");
-    ensure!(
-        tar.current_dir(directory)
-            .args(["-cf", "b.tar", "index.json"])
-            .args(BUNDLE_FILES.split(' '))
-            .status()?
-            .success()
-    );
-    Ok(directory.join("b.tar").display().to_string())
 }
 
 /// Waits until each server has `images.tar`, and is listed as having the bundle.
@@ -99,7 +76,7 @@ fn check_refusals(server: &Server, bundle: &str) -> Result<()> {
 #[test]
 fn bundle_is_verified_resumed_replicated_repaired_and_deleted() -> Result<()> {
     let (mut fleet, runtime, directory) = (Fleet::of(2)?, Runtime::new()?, tempfile::tempdir()?);
-    let (bundle, images) = (write_bundle(directory.path())?, content("images.tar"));
+    let (bundle, images) = (write_bundle(directory.path(), content)?, content("images.tar"));
     let first = &fleet.servers[0];
     check_refusals(first, &bundle)?;
     let url = format!("https://{}:9445", first.address());

@@ -50,6 +50,16 @@ fn oversized_spec_is_refused_and_the_deepest_accepted_one_can_be_listed() -> Res
 }
 
 #[test]
+fn request_with_a_million_empty_items_is_refused_while_it_is_decoded() -> Result<()> {
+    let (server, runtime) = (Server::bootstrap()?, Runtime::new()?);
+    let client = AdminClient::new(runtime.block_on(connect(&server, Listener::Users, Some(user(&server)?)))?);
+    let request = ApplyClusterRequest { tokens: vec![Default::default(); 1_000_000], ..Default::default() };
+    let refusal = runtime.block_on(client.clusters().apply_cluster(request)).err().context("it was accepted")?;
+    ensure!(refusal.message().contains("exceeds the limit of 200000 tags"), "{refusal}");
+    Ok(())
+}
+
+#[test]
 fn float_is_the_same_after_a_log_replay_and_after_loading_a_snapshot() -> Result<()> {
     let (mut server, number) = (Server::bootstrap()?, 9.990_360_091_919_841e-9);
     Runtime::new()?.block_on(apply(&server, "r1", json!({ "memoryThrottlingFactor": number })))??;

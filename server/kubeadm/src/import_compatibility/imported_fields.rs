@@ -53,7 +53,7 @@ impl Survey {
         let mut fields = KubeadmFields {
             cluster: configuration.whole.clone(),
             kubelet: self.kubelet_fields(),
-            proxy: crate::live_document::parse("config.conf", &self.proxy).unwrap_or_default(),
+            proxy: crate::live_document::parse("config.conf", &self.proxy).unwrap_or_default().into_value(),
             ..KubeadmFields::default()
         };
         // For etcd without TLS, kubeadm stores the file paths as empty strings.

@@ -125,7 +125,7 @@ impl Survey {
     /// Returns a warning if `cluster-info` contains none of the CAs in the PEM bundle `ca`.
     #[must_use]
     pub fn published_ca_mismatch(&self, ca: &str) -> Option<String> {
-        let info: Value = crate::live_document::parse("kubeconfig", &self.cluster_info).ok()?;
+        let info = crate::live_document::parse("kubeconfig", &self.cluster_info).ok()?;
         let published = STANDARD.decode(info["clusters"][0]["cluster"]["certificate-authority-data"].as_str()?).ok()?;
         let (published, own) = (pins_of_pem(&published).ok()?, pins_of_pem(ca.as_bytes()).ok()?);
         let note = "cluster-info has a different CA than the API server, for example after a rotation, so token discovery \

@@ -2,9 +2,13 @@
 
 use muster_proto::Timestamp;
 
-/// Converts Unix milliseconds to a timestamp. Returns `None` for 0, which means never.
+/// The end of the year 9999, the latest `google.protobuf.Timestamp`. Clients cannot print a later one.
+const SECONDS_MAX: i64 = 253_402_300_799;
+
+/// Converts Unix milliseconds to a timestamp, at most in the year 9999. Returns `None` for 0, which
+/// means never.
 pub fn timestamp(ms: u64) -> Option<Timestamp> {
-    let seconds = i64::try_from(ms / 1000).ok()?;
+    let seconds = i64::try_from(ms / 1000).ok()?.min(SECONDS_MAX);
     let nanos = i32::try_from(ms % 1000 * 1_000_000).ok()?;
     (ms != 0).then_some(Timestamp { seconds, nanos })
 }
@@ -24,5 +28,14 @@ pub fn format_duration(ms: u64) -> String {
         s if s < 2 * 3600 => format!("{} minutes", s / 60),
         s if s < 2 * 86_400 => format!("{} hours", s / 3600),
         s => format!("{} days", s / 86_400),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn any_time_that_a_machine_reports_can_be_printed() {
+        let printed = serde_json::to_string(&super::timestamp(u64::MAX)).unwrap();
+        assert!(printed.starts_with("\"9999-12-31T23:59:59"), "{printed}");
     }
 }

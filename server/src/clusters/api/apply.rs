@@ -181,9 +181,10 @@ async fn update(
     notes.extend(warnings(server, &spec, Some(&cluster.id)));
     let releases = rollout::take_upgrade(cluster, &mut spec, releases)?;
     let next = next_generations(server, cluster, &spec, (!is_preview).then_some(files))?;
-    notes.extend(
-        server.store.read(|state| running_cluster_check::check(state, cluster, &spec, &next, already_applied))?,
-    );
+    // Specs are compared outside the state's lock, which would delay every write.
+    let joined = server.store.read(|state| impact::joined_pools(state, cluster));
+    let change = (&spec, muster_kubeadm::rollout::immutable_changes(&cluster.spec, &spec, &|it| joined.contains(it)));
+    notes.extend(server.store.read(|it| running_cluster_check::check(it, cluster, change, &next, already_applied))?);
     let has_generation = !next.generations.is_empty();
     notes.extend(next.notes);
     if cluster.spec.kubernetes.endpoint != spec.kubernetes.endpoint {
@@ -191,15 +192,14 @@ async fn update(
     }
     let (id, revision, generations) = (cluster.id.clone(), cluster.revision, next.generations);
     let mut command = Box::new(UpdateCluster { id, revision, spec, tokens, generations, rollout: None });
-    server.store.read(|state| command.check(state)).map_err(ProposeError::Refused)?;
+    command.check_spec().and_then(|()| server.store.read(|it| command.check(it))).map_err(ProposeError::Refused)?;
     if !is_preview {
         Box::pin(virtual_ip::check(server, cluster, &command.spec)).await?;
     }
     let start = StartRollout { cluster: cluster.id.clone(), from: String::new(), releases, options };
     let plan = Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, (dry_run, is_preview))).await?;
     let starts = plan.as_ref().filter(|plan| !plan.unchanged);
-    let changes =
-        server.store.read(|state| rollout::changes(state, cluster, &command.spec, &next.changed_files, starts));
+    let changes = rollout::changes(&joined, cluster, &command.spec, &next.changed_files, starts);
     let is_unchanged = changes.is_empty() && starts.is_none() && !has_generation;
     let outcome = if is_unchanged { Outcome::Unchanged } else { Outcome::Configured };
     if outcome == Outcome::Unchanged {

@@ -136,7 +136,7 @@ impl ConfigMap {
         format!("/api/v1/namespaces/kube-system/configmaps/{}", self.name)
     }
 
-    fn document(&self, object: &Value) -> Result<Value, muster_cluster::Fault> {
+    fn document(&self, object: &Value) -> Result<muster_cluster::document::Document, muster_cluster::Fault> {
         muster_kubeadm::live_document::parse(self.key, text(&object["data"][self.key]))
     }
 
@@ -154,8 +154,9 @@ impl ConfigMap {
     /// date.
     fn changed(&self, object: &Value, change: &ConfigMapChange) -> Result<Option<String>, Interruption> {
         let unreadable = || Interruption::Failed(format!("ConfigMap {} has no valid {}", self.name, self.key));
-        let mut document =
+        let document =
             self.document(object).map_err(|fault| Interruption::Failed(format!("ConfigMap {}: {fault}", self.name)))?;
+        let mut document = document.into_value();
         let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
         let changed = change.apply(&mut document).then(|| serde_saphyr::to_string_with_options(&document, options));
         changed.transpose().map_err(|_| unreadable())

@@ -159,3 +159,19 @@ fn node_restored_from_backup_has_no_fingerprint() {
     let rendered = view(&state, ID);
     assert_eq!((rendered.key_fingerprint.as_str(), rendered.next.as_str()), ("", ""));
 }
+
+#[test]
+fn report_that_clients_cannot_decode_is_an_error_of_its_node_only() {
+    use muster_proto::admin::v1::NodeList;
+    use prost::Message as _;
+
+    let mut state = muster_state::testing::mk_state();
+    let ids = ["w1", "w2"].map(|name| muster_state::testing::worker(&mut state, name));
+    for (id, clock_offset_ms) in ids.iter().zip([i64::MAX, 5]) {
+        state.nodes.get_mut(id).unwrap().preflight = Some(Preflight { clock_offset_ms, ..Preflight::default() });
+    }
+    let items = ids.iter().map(|id| render(&state, &state.nodes[id])).collect();
+    let listed = NodeList::decode(NodeList { items, ..NodeList::default() }.encode_to_vec().as_slice()).unwrap().items;
+    assert!(listed[0].preflight.is_none() && listed[0].message.starts_with("cannot show the machine's report"));
+    assert!(listed[0].facts.is_some() && listed[1].preflight.as_ref().is_some_and(|it| it.clock_offset_ms == 5));
+}

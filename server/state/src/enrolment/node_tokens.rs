@@ -52,9 +52,9 @@ impl State {
 
     /// Checks that all of the given tokens can be stored.
     pub(crate) fn check_node_tokens(&self, spec: &ClusterSpec, given: &NodeTokens) -> Result<(), Refusal> {
-        let mut seen = BTreeSet::new();
+        let (named, mut seen) = (spec.nodes_by_name(), BTreeSet::new());
         for NodeToken { node, id, .. } in &given.tokens {
-            if spec.named_node(node).is_none_or(|(pool, _)| spec.admission(pool) != Admission::Bound) {
+            if named.get(node).is_none_or(|(pool, _)| spec.admission(pool) != Admission::Bound) {
                 return Err(Refusal::invalid("tokens", msg::node_not_in_bound_pool(&node)));
             }
             if !seen.insert(node.as_str()) || !seen.insert(id.as_str()) || self.is_token_id_taken(id) {
@@ -75,9 +75,10 @@ impl State {
             return;
         }
         let mut live = self.live_node_tokens(cluster, context.now_ms);
+        let named = self.clusters.get(cluster).into_iter().flat_map(|cluster| cluster.spec.named_nodes());
+        let pools: BTreeMap<_, _> = named.map(|(pool, node)| (node.name.clone(), pool.name.clone())).collect();
         for NodeToken { node, id, key_sha256 } in given.tokens {
-            let pool =
-                self.clusters.get(cluster).and_then(|cluster| Some(cluster.spec.named_node(&node)?.0.name.clone()));
+            let pool = pools.get(&node).cloned();
             let earlier = live.remove(&node).unwrap_or_default();
             let is_here = self.node_named(cluster, &node).is_some();
             let Some(pool) = pool.filter(|_| !is_here && (earlier.is_empty() || given.replace)) else { continue };

@@ -120,7 +120,7 @@ pub(super) fn read_inputs(args: &Args, console: &mut Console) -> Result<(Cluster
         let invalid = |why: String| Failure::new(Exit::Invalid, plain(&why));
         let objects = Objects::read([(file.name.as_str(), file.content.as_str())]).map_err(invalid)?;
         for (image, policy) in objects.images(args.arch.go_name()) {
-            let image = Reference::parse(image).map_err(|why| invalid(format!("{}: {why}", file.name)))?;
+            let image = Reference::parse(&image).map_err(|why| invalid(format!("{}: {why}", file.name)))?;
             if policy.map_or(image.suffix == ":latest", |policy| policy == "Always") {
                 let name = plain(&file.name);
                 console.warn(&format!(

@@ -1,11 +1,11 @@
 //! Explains to the user how a change to a cluster spec affects existing nodes and enrolment tokens.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::ProviderId;
+use muster_cluster::{NamedNodes, ProviderId};
 use muster_state::{
-    NodeName, State,
-    record::{Cluster, ClusterSpec, NamedNode, Placement, Pool, TokenStatus},
+    State,
+    record::{Cluster, ClusterSpec, Placement, TokenStatus},
 };
 
 /// Maximum number of names listed in one note.
@@ -17,9 +17,10 @@ pub(super) fn format_names(mut names: Vec<String>) -> String {
     if more == 0 { names.join(", ") } else { format!("{} and {more} more", names.join(", ")) }
 }
 
-/// Checks whether a pool of `cluster` has a node that has joined.
-pub(super) fn has_nodes(state: &State, cluster: &Cluster, pool: &str) -> bool {
-    state.nodes_of(&cluster.id).any(|node| node.has_joined() && node.placement().is_some_and(|at| at.pool == pool))
+/// Returns the pools of `cluster` that have a node that has joined.
+pub(super) fn joined_pools(state: &State, cluster: &Cluster) -> BTreeSet<String> {
+    let joined = state.nodes_of(&cluster.id).filter(|node| node.has_joined());
+    joined.filter_map(|node| Some(node.placement()?.pool.clone())).collect()
 }
 
 /// Describes the disruptive effects of the `new` spec (invalidated tokens, evicted Pods), if any.
@@ -56,7 +57,7 @@ fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> O
 /// Returns messages that list the existing nodes that differ from the `new` spec. The nodes are
 /// grouped by the kind of difference, such as pool or labels.
 pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<String> {
-    let (was_named, is_named) = (named(&cluster.spec), named(new));
+    let (was_named, is_named) = (cluster.spec.nodes_by_name(), new.nodes_by_name());
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, placement) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?))) {
         let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&placement.pool).map(|it| (&it.labels, &it.taints)));
@@ -71,7 +72,9 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
             None if was_named.contains_key(&placement.name) => {
                 "no longer in the file, and stay in the cluster".to_owned()
             }
-            _ if node.has_joined() && registration(&cluster.spec, placement) != registration(new, placement) => {
+            _ if node.has_joined()
+                && registration(&cluster.spec, &was_named, placement) != registration(new, &is_named, placement) =>
+            {
                 "address or providerID changed, which takes effect only when they rejoin".to_owned()
             }
             _ if was != is && node.has_joined() => {
@@ -92,12 +95,12 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
 
 /// Returns the settings in `spec` with which a node registers in Kubernetes: its address, its own
 /// `providerID`, and its pool's `providerID` setting.
-fn registration<'a>(spec: &'a ClusterSpec, placement: &Placement) -> (&'a str, &'a str, Option<ProviderId>) {
-    let named = spec.named_node(&placement.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
+fn registration<'a>(
+    spec: &ClusterSpec,
+    named: &NamedNodes<'a>,
+    placement: &Placement,
+) -> (&'a str, &'a str, Option<ProviderId>) {
+    let named = named.get(&placement.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
     let (address, provider_id) = named.unwrap_or_default();
     (address, provider_id, spec.pool(&placement.pool).and_then(|pool| pool.provider_id))
-}
-
-fn named(spec: &ClusterSpec) -> BTreeMap<&NodeName, (&Pool, &NamedNode)> {
-    spec.pools.iter().flat_map(|pool| pool.nodes.iter().map(move |node| (&node.name, (pool, node)))).collect()
 }

@@ -1,5 +1,7 @@
 //! Determines the rollout that a cluster file starts, and describes the effect of each change.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::{
     configuration::encryption::Key,
     release::{Release, VersionNumbers},
@@ -7,7 +9,6 @@ use muster_cluster::{
 use muster_kubeadm::rollout::effect;
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
-    State,
     command::{StartRollout, UpdateCluster},
     record::{Cluster, ClusterSpec},
 };
@@ -96,7 +97,7 @@ pub(super) async fn plan(
 /// Returns one line per difference between `cluster` and the `new` spec. For a running cluster,
 /// each line ends with its effect. `plan` is the rollout that the spec starts, if any.
 pub(super) fn changes(
-    state: &State,
+    joined_pools: &BTreeSet<String>,
     cluster: &Cluster,
     new: &ClusterSpec,
     changed_files: &[String],
@@ -112,10 +113,10 @@ pub(super) fn changes(
     if !cluster.initialised {
         return lines;
     }
-    let has_nodes = |pool: &str| super::impact::has_nodes(state, cluster, pool);
-    let classify = |(at, line): (usize, &String)| match recorded {
+    let has_nodes = |pool: &str| joined_pools.contains(pool);
+    let classify = |(at, line): (usize, String)| match recorded {
         Some(recorded) if recorded == at => format!("{line} ({})", muster_kubeadm::rollout::Effect::Immediate),
-        _ => format!("{line} ({})", effect(line, &cluster.spec, new, &has_nodes)),
+        _ => format!("{line} ({})", effect(&line, &cluster.spec, new, &has_nodes)),
     };
-    lines.iter().enumerate().map(classify).collect()
+    lines.into_iter().enumerate().map(classify).collect()
 }

@@ -6,14 +6,14 @@ use muster_state::{
     record::{Cluster, ClusterSpec, JobKind},
 };
 
-use super::impact::{format_names, has_nodes};
+use super::impact::format_names;
 use crate::{
     context::OperationError,
     maintenance::{cluster_version, generations::NextGenerations},
 };
 
 /// Checks that the cluster's spec can be changed to `new`. Returns notes for the user.
-/// `next` holds the generations that `new` needs.
+/// `immutable` lists its changes to immutable fields, and `next` holds the generations that it needs.
 ///
 /// Set `already_applied` if the user has reconfigured the cluster by hand. Changes that Muster
 /// cannot roll out are then accepted.
@@ -25,11 +25,10 @@ use crate::{
 pub(super) fn check(
     state: &State,
     cluster: &Cluster,
-    new: &ClusterSpec,
+    (new, immutable): (&ClusterSpec, Vec<String>),
     next: &NextGenerations,
     already_applied: bool,
 ) -> Result<Vec<String>, OperationError> {
-    let immutable = rollout::immutable_changes(&cluster.spec, new, &|pool| has_nodes(state, cluster, pool));
     if !cluster.initialised {
         let misses_init =
             !next.generations.is_empty() || !immutable.is_empty() || cluster.spec.kubernetes != new.kubernetes;
@@ -96,8 +95,14 @@ mod tests {
             let cases = [(&tuned, true), (&bumped, false), (&scaled, false)];
             let refused = cases.map(|(new, has_generation)| {
                 let generations = Vec::from_iter(has_generation.then(|| cluster.configuration.published.clone()));
-                check(&state, &cluster, new, &NextGenerations { generations, ..NextGenerations::default() }, false)
-                    .is_err()
+                check(
+                    &state,
+                    &cluster,
+                    (new, Vec::new()),
+                    &NextGenerations { generations, ..NextGenerations::default() },
+                    false,
+                )
+                .is_err()
             });
             assert_eq!(refused, [is_frozen, is_frozen, false]);
         }

@@ -93,6 +93,7 @@ impl UpdateCluster {
     }
 
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
+        self.check_spec()?;
         self.check(state)?;
         let configuration = self.preview(state)?.configuration;
         let Self { id, spec, tokens, rollout, .. } = self;
@@ -155,9 +156,13 @@ impl UpdateCluster {
         state.check_sealed(self.generations.iter().flat_map(|generation| &generation.files))
     }
 
-    /// Checks whether the command would be accepted now, without changing the state.
+    /// Checks the part of the command that does not depend on the state.
+    pub fn check_spec(&self) -> Result<(), Refusal> {
+        check_spec(&self.spec)
+    }
+
+    /// Checks whether a command with a valid spec would be accepted now, without changing the state.
     pub fn check(&self, state: &State) -> Result<(), Refusal> {
-        check_spec(&self.spec)?;
         state.check_node_tokens(&self.spec, &self.tokens)?;
         let cluster = state.cluster(&self.id)?;
         if let Some(rollout) = &self.rollout {
@@ -196,8 +201,8 @@ fn audit_rank(path: &str) -> usize {
 }
 
 fn removed_node_names(old: &ClusterSpec, new: &ClusterSpec) -> BTreeSet<NodeName> {
-    let names = old.pools.iter().flat_map(|pool| &pool.nodes).map(|node| &node.name);
-    names.filter(|name| new.named_node(name).is_none()).cloned().collect()
+    let kept = new.nodes_by_name();
+    old.named_nodes().map(|(_, node)| &node.name).filter(|name| !kept.contains_key(name)).cloned().collect()
 }
 
 /// Revokes the live enrolment tokens that are bound to the given node names, which were removed

@@ -89,7 +89,7 @@ impl RecordHello {
             state.pause_on_report(&self.node, before.as_ref());
         }
         state.note_boot_from_disk(&self.node);
-        if rebooted && !has_many_reboot_events(state, &self.node) {
+        if rebooted {
             state.node_event(false, Reason::NodeRebooted, msg::node_rebooted(), &self.node);
         }
         if has_new_id {
@@ -98,13 +98,6 @@ impl RecordHello {
         record_responsive(state, &self.node);
         Ok(())
     }
-}
-
-/// Checks whether a node has used up its hourly events about reboots.
-fn has_many_reboot_events(state: &State, id: &NodeId) -> bool {
-    let recent = state.events.iter().rev().take_while(|event| state.now_ms.saturating_sub(event.at_ms) < 3_600_000);
-    let reboots = recent.filter(|event| event.reason == Reason::NodeRebooted && event.node.as_ref() == Some(id));
-    reboots.count() >= limits::REBOOT_EVENTS_MAX
 }
 
 /// Records that the node's agent is connected on the given stream.
