@@ -105,7 +105,7 @@ impl ConsoleProgress {
             "\nMuster is ready, and has no cluster yet. Machines reach it at {}.\n{}\
              Next: leave it running. In another terminal, as the same user:\n  \
              muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION --manifest NETWORK-PLUGIN.yaml\n  \
-             muster dashboard\n\n",
+             muster get nodes -w\n\n",
             server.urls().enrolment.join(", "),
             key.unwrap_or_default(),
         )

@@ -10,7 +10,7 @@ until_written() { # FILE TEXT
 }
 node_page() { # NODE: prints its dashboard page
   local link site id
-  node exec s1 systemd-run --quiet --unit dashboard --setenv HOME=/root -p "StandardOutput=file:$WORK/link.txt" muster dashboard --web
+  node exec s1 systemd-run --quiet --unit dashboard --setenv HOME=/root -p "StandardOutput=file:$WORK/link.txt" muster dashboard
   until_written "$WORK/link.txt" http://
   link=$(grep -om1 'http://[^ ]*' "$WORK/link.txt") id=$(muster get nodes "$1" -o name)
   site=${link%/*}

@@ -4,8 +4,8 @@
 //! - Setup: `binaries` builds the binaries and `process` starts and kills them. A [`Server`] is one
 //!   server with an admin CLI, a [`Fleet`] is several servers, and a [`Machine`] is a simulated
 //!   machine. [`eventually`] waits for a condition.
-//! - Clients: [`raw`] calls a server's gRPC API directly, a [`Terminal`] runs the terminal
-//!   dashboard, and an [`HttpsClient`] acts as a browser.
+//! - Clients: [`raw`] calls a server's gRPC API directly, a [`Terminal`] runs the CLI in a
+//!   pseudo-terminal, and an [`HttpsClient`] acts as a browser.
 //! - Load: [`Users`] write to a fleet and record acknowledged changes. A [`LoadGenerator`] retries its
 //!   writes while a [`FailOverTest`] kills servers. An [`Archive`] is downloaded by many machines
 //!   at once.

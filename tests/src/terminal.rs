@@ -1,4 +1,4 @@
-//! Runs `muster` in a pseudo-terminal, to send keys, read the screen and check that the terminal is
+//! Runs `muster` in a pseudo-terminal, to send keys, read its output and check that the terminal is
 //! restored.
 
 use std::collections::BTreeSet;
@@ -17,8 +17,8 @@ use rustix::termios::{Winsize, tcgetattr, tcsetwinsize};
 use crate::process::command;
 use crate::{Server, binaries, eventually};
 
-const ROWS: usize = 24;
-const COLUMNS: usize = 80;
+const ROWS: u16 = 24;
+const COLUMNS: u16 = 80;
 
 /// An 80x24 pseudo-terminal that runs `muster`. Dropping it kills the process.
 pub struct Terminal {
@@ -31,13 +31,11 @@ pub struct Terminal {
     screen: Arc<Mutex<Screen>>,
 }
 
-/// A minimal terminal emulator for the dashboard's output: text, cursor position and modes.
+/// The process's output, separated into text and terminal modes.
 struct Screen {
-    cells: Vec<Vec<char>>,
-    at: (usize, usize),
-    /// The enabled private modes, such as `?1049` (alternate screen).
+    /// The enabled private modes, such as `?25` (visible cursor).
     modes: BTreeSet<String>,
-    /// All text in the order written, for line-oriented commands.
+    /// All text in the order written.
     written: String,
 }
 
@@ -52,7 +50,7 @@ impl Terminal {
         grantpt(&other)?;
         unlockpt(&other)?;
         let own = ioctl_tiocgptpeer(&other, flags)?;
-        tcsetwinsize(&own, Winsize { ws_row: ROWS as u16, ws_col: COLUMNS as u16, ws_xpixel: 0, ws_ypixel: 0 })?;
+        tcsetwinsize(&own, Winsize { ws_row: ROWS, ws_col: COLUMNS, ws_xpixel: 0, ws_ypixel: 0 })?;
         let before = terminal_settings(&own)?;
         // `setsid --ctty` makes this the controlling terminal, instead of the one that runs the
         // tests.
@@ -75,17 +73,6 @@ impl Terminal {
     /// Fails if the terminal is closed.
     pub fn press(&mut self, keys: &str) -> Result<()> {
         Ok(self.keys.write_all(keys.as_bytes())?)
-    }
-
-    /// Waits until the screen shows all of `words`, and returns its text.
-    ///
-    /// # Errors
-    /// Fails if they do not appear in time.
-    pub fn wait_for_screen(&self, within: Duration, words: &[&str]) -> Result<String> {
-        eventually(&format!("{words:?} on the screen"), within, || {
-            let text = self.screen.lock().unwrap_or_else(PoisonError::into_inner).text();
-            if words.iter().all(|word| text.contains(word)) { Ok(text) } else { Err(text) }
-        })
     }
 
     /// Waits until the process has written `words`, and returns all of its output.
@@ -151,27 +138,18 @@ fn follow(mut output: File, screen: &Mutex<Screen>) {
 impl Default for Screen {
     fn default() -> Self {
         let cursor_is_shown = "?25".to_owned();
-        Self {
-            cells: vec![vec![' '; COLUMNS]; ROWS],
-            at: (0, 0),
-            modes: BTreeSet::from([cursor_is_shown]),
-            written: String::new(),
-        }
+        Self { modes: BTreeSet::from([cursor_is_shown]), written: String::new() }
     }
 }
 
 impl Screen {
-    fn text(&self) -> String {
-        self.cells.iter().map(|line| line.iter().collect::<String>().trim_end().to_owned() + "\n").collect()
-    }
-
     /// Processes terminal output and returns the number of bytes consumed. A trailing incomplete
     /// escape sequence is not consumed.
     fn take(&mut self, text: &str) -> usize {
         let mut rest = text;
         while let Some(first) = rest.chars().next() {
             let Some(sequence) = rest.strip_prefix('\u{1b}') else {
-                self.write(first);
+                self.written.push(first);
                 rest = &rest[first.len_utf8()..];
                 continue;
             };
@@ -185,29 +163,9 @@ impl Screen {
 
     fn apply_escape(&mut self, numbers: &str, ch: char) {
         match ch {
-            'H' => {
-                let mut numbers = numbers.split(';').map(|number| number.parse().unwrap_or(1_usize).saturating_sub(1));
-                self.at = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-            }
-            'J' => self.cells = Self::default().cells,
             'h' => drop(self.modes.insert(numbers.to_owned())),
             'l' => drop(self.modes.remove(numbers)),
             _ => {}
-        }
-    }
-
-    fn write(&mut self, ch: char) {
-        self.written.push(ch);
-        let (row, column) = self.at;
-        match ch {
-            '\r' => self.at.1 = 0,
-            '\n' => self.at.0 = (row + 1).min(ROWS - 1),
-            ch => {
-                if let Some(cell) = self.cells.get_mut(row).and_then(|line| line.get_mut(column)) {
-                    *cell = ch;
-                }
-                self.at.1 += 1;
-            }
         }
     }
 }

@@ -181,7 +181,7 @@ pub enum Command {
     Nodes(GetArgs),
     /// Show details, recent events and the next step for a node, cluster or server
     Describe(DescribeArgs),
-    /// Open the terminal or web dashboard
+    /// Serve the web dashboard and print its link
     Dashboard(DashboardArgs),
     /// Show a fleet health summary; exits with 9 if manual action is needed
     Status,

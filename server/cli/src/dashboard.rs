@@ -1,13 +1,12 @@
-//! `muster dashboard`: shows the fleet in the terminal or, with `--web`, as web pages served on
-//! loopback. Both call the servers with the user's own certificate, so browsers need not trust the
-//! fleet's CA, and the dashboard survives the loss of a server. A server can serve the same pages,
-//! using its own [`Authenticator`] and in-process calls.
+//! `muster dashboard`: serves the fleet's web pages on loopback. It calls the servers with the
+//! user's own certificate, so browsers need not trust the fleet's CA, and the dashboard survives
+//! the loss of a server. A server can serve the same pages, using its own [`Authenticator`] and
+//! in-process calls.
 //!
 //! - `cache` caches the fleet's records and keeps them up to date.
 //! - `machines`, `racks`, `eta` and `timeline` derive views from the records.
 //! - `choices` lists the options offered to a user, and `actions` executes them.
 //! - `notices` stores an action's result for the next page.
-//! - `terminal` is the read-only TUI.
 //! - `pages` renders HTML that works without scripts.
 //! - `auth` controls access, and `sign_in` implements it for this command.
 //!
@@ -25,7 +24,6 @@ mod notices;
 mod pages;
 mod racks;
 mod sign_in;
-mod terminal;
 pub(crate) mod timeline;
 
 use std::io;
@@ -94,13 +92,16 @@ pub(super) async fn run(
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    if !args.web {
-        terminal::require_terminal(environment.is_dumb)?;
-    }
     let fleet = Rc::new(Fleet::from_context(globals, environment));
     // Report an invalid context here rather than on a page.
     fleet.open()?;
-    if args.web { serve(args.port, fleet, console).await } else { terminal::run(fleet, console.has_colour()).await }
+    let (sign_in, serving) = open(args.port, fleet, FleetCache::default()).await?;
+    console.data(sign_in.link())?;
+    console.info(
+        "Open this link in a browser on this machine: it works once. Ctrl-C stops the dashboard without affecting \
+         the fleet.",
+    );
+    Err(serving.await)
 }
 
 /// Binds `port` on both the IPv4 and IPv6 loopback addresses. Binding both prevents another local
@@ -112,16 +113,6 @@ async fn listen(port: u16) -> io::Result<(TcpListener, Option<TcpListener>)> {
         // Other errors mean that the host has no IPv6.
         second => Ok((first, second.ok())),
     }
-}
-
-async fn serve(port: u16, fleet: Rc<Fleet>, console: &mut Console) -> Result<Exit, Failure> {
-    let (sign_in, serving) = open(port, fleet, FleetCache::default()).await?;
-    console.data(sign_in.link())?;
-    console.info(
-        "Open this link in a browser on this machine: it works once. Ctrl-C stops the dashboard without affecting \
-         the fleet.",
-    );
-    Err(serving.await)
 }
 
 /// Listens on loopback and returns a future that serves the pages. The future completes only if

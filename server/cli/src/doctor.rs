@@ -73,7 +73,7 @@ pub(crate) struct SkippedCheck {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Diagnosis {
     pub(crate) this_host: HostRole,
-    /// The health summary that `status` and the dashboards also show. Empty if the fleet was not
+    /// The health summary that `status` and the dashboard also show. Empty if the fleet was not
     /// queried.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) sentence: String,

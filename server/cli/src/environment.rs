@@ -20,8 +20,6 @@ pub(super) struct Environment {
     pub(super) kubeconfig: Option<PathBuf>,
     /// Whether `NO_COLOR` is non-empty or `TERM` is `dumb`.
     pub(super) no_colour: bool,
-    /// Whether `TERM` is `dumb`, meaning that the cursor cannot be moved.
-    pub(super) is_dumb: bool,
 }
 
 impl Environment {
@@ -39,7 +37,6 @@ impl Environment {
             kubeconfig: set("KUBECONFIG")
                 .and_then(|files| std::env::split_paths(&files).find(|file| !file.as_os_str().is_empty())),
             no_colour: set("NO_COLOR").is_some() || is_dumb,
-            is_dumb,
         }
     }
 }

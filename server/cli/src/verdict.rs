@@ -1,4 +1,4 @@
-//! Evaluates a fleet's health and lists the problems that need attention. The dashboards, `muster
+//! Evaluates a fleet's health and lists the problems that need attention. The dashboard, `muster
 //! status` and `muster doctor` all use [`Verdict::evaluate`], so they always agree.
 //!
 //! This module performs no I/O and does not read the clock. Checks of the local host, ports and
@@ -191,7 +191,7 @@ impl Problem {
     }
 }
 
-/// The state of a machine, as shown on the dashboards.
+/// The state of a machine, as shown on the dashboard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum MachineState {
     /// The machine is pending approval, or has a problem other than being disconnected.

@@ -18,7 +18,7 @@
 //! Finally, agents connect to the Muster leader, the leader is killed, and they reconnect to the
 //! other servers.
 //!
-//! With `--pages 10 --watchers 10000 --seconds 20`, it measures `muster dashboard --web` instead.
+//! With `--pages 10 --watchers 10000 --seconds 20`, it measures `muster dashboard` instead.
 //!
 //! The two systems are measured alternately, and the median round is printed. "CPU" is the CPU time
 //! of the server processes. Unlike the rates, it barely depends on other load on the machine. The
@@ -86,7 +86,7 @@ struct Args {
     /// Skip the failover measurement
     #[arg(long)]
     without_fail_over: bool,
-    /// Measure `muster dashboard --web` instead, with this many open pages
+    /// Measure `muster dashboard` instead, with this many open pages
     ///
     /// `--watchers` sets the number of machines in the fleet.
     #[arg(long)]

@@ -25,7 +25,7 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     let before = load(muster, seconds).await?;
     let browser = Browser::start(server.home()).await?;
     let log = server.home().join("dashboard.log");
-    let dashboard = server.begin(&["dashboard", "--web"], &log)?;
+    let dashboard = server.begin(&["dashboard"], &log)?;
     let link = eventually("a link", SHORT_TIMEOUT, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         let link = text.split_whitespace().find(|word| word.starts_with("http://")).map(str::to_owned);
@@ -66,7 +66,7 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     println!("first rows painted after {} ms", number(&painted));
     println!("search answered after {} ms, a change seen after {} ms", searched.as_millis(), changed.as_millis());
     println!(
-        "servers with {pages} pages: {with:.1} % of a core; with `muster dashboard --web` and no browser: {baseline:.1} %; without, before and \
+        "servers with {pages} pages: {with:.1} % of a core; with `muster dashboard` and no browser: {baseline:.1} %; without, before and \
          after: {before:.1} and {after:.1} %"
     );
     Ok(())

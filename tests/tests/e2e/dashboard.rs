@@ -112,7 +112,7 @@ async fn user_can_approve_a_machine_in_the_dashboard_after_a_leader_failover() -
     browser.close().await
 }
 
-/// Starts `muster dashboard --web` and signs the browser in.
+/// Starts `muster dashboard` and signs the browser in.
 async fn open_dashboard(server: &Server, browser: &Browser) -> Result<muster_tests::Background> {
     open_dashboard_with(server, browser, "dashboard.log", &[]).await
 }
@@ -126,7 +126,7 @@ async fn open_dashboard_with(
     options: &[&str],
 ) -> Result<muster_tests::Background> {
     let log = server.home().join(log);
-    let dashboard = server.begin(&[&["dashboard", "--web"], options].concat(), &log)?;
+    let dashboard = server.begin(&[&["dashboard"], options].concat(), &log)?;
     let link = eventually("a link", LONG_TIMEOUT, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)

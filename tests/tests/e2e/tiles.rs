@@ -131,7 +131,7 @@ async fn mobile_dashboard_showing_2000_machines_meets_traffic_and_latency_limits
     enrol_machines(server.clone(), token.clone(), 0..INITIAL_MACHINES).await?;
 
     let log = server.home().join("dashboard.log");
-    let _dashboard = server.begin(&["dashboard", "--web"], &log)?;
+    let _dashboard = server.begin(&["dashboard"], &log)?;
     let link = eventually("a link", SHORT_TIMEOUT, || {
         let text = std::fs::read_to_string(&log).unwrap_or_default();
         text.split_once('\n').map(|(link, _)| link.to_owned()).ok_or(text)

@@ -259,7 +259,7 @@ fn proto_and_trust_crates_do_not_depend_on_server_or_agent() {
 }
 
 /// Each of these crates adds seconds to a clean build, and no binary needs them. `cargo update` can
-/// reintroduce the last 2; see CONTRIBUTING.md for the fix.
+/// reintroduce `object`; see CONTRIBUTING.md for the fix.
 #[test]
 fn binaries_do_not_depend_on_code_generators_or_crates_that_are_slow_to_compile() {
     let packages = graph::dependencies_of("muster-server", "normal,build");

@@ -111,7 +111,7 @@ fn timeout_flag_limits_total_command_duration() -> Result<()> {
         ensure!(started_at.elapsed() < Duration::from_secs(seconds) + SLACK, "{line} took {:?}", started_at.elapsed());
         Ok(output)
     };
-    for stream in ["get nodes --watch", "events --watch", "dashboard --web"] {
+    for stream in ["get nodes --watch", "events --watch", "dashboard"] {
         let output = ends(&fleet, stream, 2)?;
         ensure!(output.code == 7 && output.stderr.contains("timed out after 2s"), "{stream}: {output:?}");
     }

@@ -1,5 +1,5 @@
-//! Injects 10 kinds of failure and checks how each is reported in the web dashboard, the terminal
-//! dashboard, `status` and `doctor`.
+//! Injects 10 kinds of failure and checks how each is reported in the dashboard, `status` and
+//! `doctor`.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::network::{Faults, Network};
 use muster_tests::{
-    Browser, ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, SHORT_TIMEOUT, Server, Terminal, eventually,
+    Browser, ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, SHORT_TIMEOUT, Server, eventually,
 };
 use serde_json::Value;
 use tokio::runtime::Runtime;
@@ -25,9 +25,8 @@ const WORKERS: [&str; 9] = ["power", "cut", "killed", "stopped", "kubelet", "loc
 /// Expected fragments of the problem, the cause and the suggested command.
 type Words<'a> = [&'a str; 3];
 
-/// A fleet with the web and terminal dashboards open.
+/// A fleet with the dashboard open.
 struct MonitoredFleet {
-    terminal: Terminal,
     browser: Browser,
     runtime: Runtime,
     machines: BTreeMap<String, (Machine, String)>,
@@ -85,9 +84,9 @@ impl MonitoredFleet {
         Ok(())
     }
 
-    /// Waits until both dashboards, `status` and `doctor` show `words` and the same summary
+    /// Waits until the dashboard, `status` and `doctor` show `words` and the same summary
     /// sentence. Returns that sentence.
-    fn reads(&mut self, words: Words<'_>, code: i32) -> Result<String> {
+    fn reads(&self, words: Words<'_>, code: i32) -> Result<String> {
         until(&format!("{words:?} in all places"), MEDIUM_TIMEOUT, || {
             has_all(&self.page()?, &words)?;
             let status = self.fleet.muster(&["status"])?;
@@ -101,25 +100,7 @@ impl MonitoredFleet {
             has_all(&self.page()?, &all)?;
             let title = self.runtime.block_on(self.browser.run("arguments[0](document.title)"))?;
             has_all(title.as_str().unwrap_or_default(), &[sentence.trim_end_matches('.')])?;
-            self.in_terminal(&all)?;
             Ok(sentence.to_owned())
-        })
-    }
-
-    /// Scrolls the terminal dashboard's problem list until `words` are on screen.
-    fn in_terminal(&mut self, words: &[&str]) -> Result<()> {
-        self.terminal.press("g")?;
-        // Wait for a redraw. Earlier key presses would scroll the first lines away before they are
-        // drawn.
-        until("the top of the list", CLOSED_DETECTION_LIMIT, || {
-            let text = self.terminal.wait_for_screen(SHORT_TIMEOUT, &[])?;
-            ensure!(!text.contains('▲'), "{text}");
-            Ok(())
-        })?;
-        until("the text in the terminal", CLOSED_DETECTION_LIMIT, || {
-            let seen = has_all(&self.terminal.wait_for_screen(SHORT_TIMEOUT, &[])?, words);
-            self.terminal.press("j")?;
-            seen
         })
     }
 
@@ -231,13 +212,13 @@ impl MonitoredFleet {
         until("a healthy status", LONG_TIMEOUT, || has_all(&self.page()?, &[well]))?;
         let status = self.fleet.muster(&["status", "-o", "json"])?;
         ensure!(status.code == 0 && status.stdout.contains(well), "{status:?}");
-        self.in_terminal(&[well])
+        Ok(())
     }
 }
 
 #[test]
 #[ignore = "e2e: needs root and Chromium"]
-fn dashboards_and_cli_show_the_cause_of_each_failure_and_how_to_fix_it() -> Result<()> {
+fn dashboard_and_cli_show_the_cause_of_each_failure_and_how_to_fix_it() -> Result<()> {
     let network = Network::new(CUT_HOST + 1)?;
     let fleet = Fleet::on(&network, 3)?;
     let (first, runtime) = (&fleet.servers[0], Runtime::new()?);
@@ -253,21 +234,20 @@ fn dashboards_and_cli_show_the_cause_of_each_failure_and_how_to_fix_it() -> Resu
     let workstation = Server::prepared("info")?;
     let config = fleet.user_config().display().to_string();
     let log = workstation.home().join("dashboard.log");
-    let _dashboard = workstation.begin(&["dashboard", "--web", "--config", &config], &log)?;
+    let _dashboard = workstation.begin(&["dashboard", "--config", &config], &log)?;
     let link = until("a link", LONG_TIMEOUT, || {
         Ok(std::fs::read_to_string(&log)?.split_once('\n').context("no line yet")?.0.to_owned())
     })?;
     runtime.block_on(browser.open(&link))?;
     runtime.block_on(browser.press("button"))?;
-    let terminal = Terminal::of(&workstation, &["dashboard", "--config", &config])?;
-    let mut monitored = MonitoredFleet { terminal, browser, runtime, machines, fleet };
+    let mut monitored = MonitoredFleet { browser, runtime, machines, fleet };
 
     monitored.machine("cut")?.set_network_host(network.network_host(CUT_HOST));
     for name in WORKERS.into_iter().chain(["cp"]).filter(|name| !["bare", "late"].contains(name)) {
         monitored.switch_on(name)?;
     }
-    monitored.terminal.wait_for_screen(LONG_TIMEOUT, &["No problems: 8 machines Ready, 3 servers."])?;
-    monitored.terminal.press("n")?;
+    let well = "No problems: 8 machines Ready, 3 servers.";
+    until("a healthy fleet", LONG_TIMEOUT, || has_all(&monitored.page()?, &[well]))?;
     let lived = monitored.machines_die(&network).and_then(|()| monitored.check_failed_nodes_are_not_ready());
     let lived = lived.and_then(|()| monitored.servers_die()).and_then(|()| monitored.repair_all(&network));
     monitored.runtime.block_on(monitored.browser.close())?;

@@ -59,7 +59,6 @@ mod secrets;
 mod single_use;
 mod snapshots;
 mod stock_clients;
-mod terminal;
 mod two_years;
 mod upgrade;
 mod users;

@@ -59,7 +59,7 @@ pub struct Viewer {
     pub fleet_cache: FleetCache,
     /// The handle for running actions with this user's permissions.
     pub actions: Actions,
-    /// The signed-in user. `None` for `muster dashboard --web`, where the servers identify the user
+    /// The signed-in user. `None` for `muster dashboard`, where the servers identify the user
     /// by the client certificate.
     pub user: Option<User>,
     /// A token that is cancelled when this browser session is signed out. That stops live updates

@@ -1,5 +1,4 @@
-//! Helpers that count, group, filter and describe machines for both the web and terminal
-//! dashboards.
+//! Helpers that count, group, filter and describe machines for the dashboard.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -281,11 +280,6 @@ impl Search {
         }
     }
 
-    /// Clears the pool and status reason filters.
-    pub(super) fn clear_row_filter(&mut self) {
-        (self.pool, self.waits_for) = (None, None);
-    }
-
     /// Returns the machines that match this filter.
     fn found<'a>(&self, records: &'a Records) -> impl Iterator<Item = &'a Node> {
         let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
@@ -316,8 +310,6 @@ fn matches_word(node: &Node, word: &str) -> bool {
 /// A table row: one machine, or several machines of a pool that are in the same state.
 pub(super) type Row<'a> = Vec<&'a Node>;
 
-/// Returns the table rows that match `search`, each with its section title.
-///
 /// Returns the table rows that match `search`, each with its section title. The order is: machines
 /// that need attention (one per row, longest wait first), joining machines, ready machines.
 /// Machines in the same state share a row, unless `search` filters by text, pool or rack.

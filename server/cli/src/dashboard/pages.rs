@@ -109,7 +109,7 @@ impl PageRequest {
 }
 
 impl View<'_> {
-    /// Returns the role of the signed-in user. For `muster dashboard --web`, returns the role of
+    /// Returns the role of the signed-in user. For `muster dashboard`, returns the role of
     /// the user who ran that command.
     fn role(&self) -> Role {
         self.user.map_or_else(|| self.records.role(), |user| user.role)

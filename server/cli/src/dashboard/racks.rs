@@ -21,7 +21,7 @@ const RACKS_MAX: usize = 120;
 const POSITION_LABELS: [&str; 3] = ["unit", "slot", "position"];
 
 /// All machine states with their labels, in legend order.
-pub(super) const STATES: [(MachineState, &str); 5] = [
+const STATES: [(MachineState, &str); 5] = [
     (MachineState::Ready, "ready"),
     (MachineState::Joining, "joining"),
     (MachineState::NeedsAttention, "needs action"),
@@ -32,14 +32,14 @@ pub(super) const STATES: [(MachineState, &str); 5] = [
 /// One machine in the tile view.
 pub(super) struct Tile {
     pub(super) id: String,
-    /// The display name, escaped for terminal output.
+    /// The display name, with control and invisible characters escaped.
     pub(crate) name: String,
     pub(super) state: MachineState,
 }
 
 /// The machines of a rack or pool, or the unapproved machines in one phase. Never empty.
 pub(super) struct Group {
-    /// The group's title, escaped for terminal output.
+    /// The group's title, with control and invisible characters escaped.
     pub(super) title: String,
     /// The filter that selects this group's machines in the table.
     pub(super) search: Search,

@@ -1,4 +1,4 @@
-//! Authentication for `muster dashboard --web`, using a one-time link that the command prints.
+//! Authentication for `muster dashboard`, using a one-time link that the command prints.
 //! Without authentication, other local users and any website open in the browser could access the
 //! dashboard's loopback port.
 
@@ -18,7 +18,7 @@ const SECRET_BYTES: usize = 32;
 /// label holds up to 63 characters.
 const NAME_DIGITS: usize = 32;
 
-/// The authenticator for `muster dashboard --web`. It exchanges the one-time code in a sign-in link
+/// The authenticator for `muster dashboard`. It exchanges the one-time code in a sign-in link
 /// for a session cookie. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct SignIn {
@@ -52,7 +52,7 @@ impl SignIn {
             hosts: vec![host.clone()],
             cookie: "muster".to_owned(),
             attributes: "; HttpOnly; SameSite=Strict; Path=/".to_owned(),
-            command: "muster dashboard --web",
+            command: "muster dashboard",
         };
         let code = secret()?;
         let link = format!("http://{host}/sign-in?code={code}");
@@ -101,6 +101,6 @@ impl Authenticator for SignIn {
         (*cookie == *self.cookie).then(viewer)
     }
 
-    /// Does nothing, because the session lasts until `muster dashboard --web` exits.
+    /// Does nothing, because the session lasts until `muster dashboard` exits.
     fn sign_out(&self, _: &str) {}
 }

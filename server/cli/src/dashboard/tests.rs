@@ -28,14 +28,14 @@ const HOST: &str = "127.0.0.1:8000";
 const RENDER_BUDGET: Duration = Duration::from_secs(1);
 
 /// The CPU time used by the current thread, which is unaffected by other load on the machine.
-pub(super) struct ThreadTime(Duration);
+struct ThreadTime(Duration);
 
 impl ThreadTime {
-    pub(super) fn now() -> Self {
+    fn now() -> Self {
         Self(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).try_into().unwrap())
     }
 
-    pub(super) fn elapsed(&self) -> Duration {
+    fn elapsed(&self) -> Duration {
         Self::now().0.saturating_sub(self.0)
     }
 }

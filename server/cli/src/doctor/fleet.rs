@@ -90,7 +90,7 @@ impl Fleet {
         diagnosis.skipped_checks.extend(self.skipped.iter().cloned());
     }
 
-    /// Evaluates the fleet's health as `muster status` and the dashboards do, and adds the
+    /// Evaluates the fleet's health as `muster status` and the dashboard do, and adds the
     /// resulting summary and problems to `diagnosis`.
     fn add_verdict(&self, diagnosis: &mut Diagnosis) {
         let status = self.status.as_ref();
