@@ -124,7 +124,6 @@ pub async fn serve(
     stage.opened(&group.store);
     let (own, mut server) = load_identity(&config, &group, id, unlocked, sessions, &shutdown).await?;
     server.sign_in = sign_in;
-    server.snapshots.disk().clean();
     stage.set_identity(own.cell());
     boot.open(&server, &config.boot, &config.server.data_dir.join("boot"));
     let running =

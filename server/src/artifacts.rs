@@ -1,6 +1,6 @@
 //! The files of bundles and OS images on the servers' disks.
 //!
-//! - `store` holds this server's files, named by their SHA-256.
+//! - [`Store`] holds this server's files, named by their SHA-256.
 //! - `reconcile` copies missing files from other voters, and deletes unneeded ones.
 //! - `api` receives uploads from users and serves downloads to agents.
 //!
@@ -8,16 +8,45 @@
 
 pub(crate) mod api;
 mod reconcile;
-mod store;
 mod wire;
 
-use std::path::PathBuf;
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use muster_state::{Bytes, State, record::StoredArtifact};
+use tokio::sync::Semaphore;
 
-use crate::{context::Server, peers::backend::SignError};
+use crate::{
+    context::{
+        Server,
+        files::{self, FileStore, VERIFY_BEFORE_SERVING},
+    },
+    peers::backend::SignError,
+};
 pub use reconcile::reconcile;
-pub use store::Store;
+
+/// The maximum number of concurrent downloads by agents. Each buffers about 1 MiB, and a few
+/// saturate the network.
+const DOWNLOADS_MAX: usize = 32;
+
+/// A handle to this server's artifact directory. Cheap to clone.
+#[derive(Clone)]
+pub struct Store {
+    files: FileStore,
+    /// Limits concurrent downloads by agents.
+    downloads: Arc<Semaphore>,
+}
+
+impl Store {
+    /// Creates the store for `data_dir`. Its files leave `min_free_mib` MiB free on the disk.
+    #[must_use]
+    pub fn new(data_dir: &Path, min_free_mib: u32) -> Self {
+        let files = FileStore::new(data_dir.join("artifacts"), min_free_mib);
+        Self { files, downloads: Arc::new(Semaphore::new(DOWNLOADS_MAX)) }
+    }
+}
 
 /// The reason why this server cannot serve a file.
 #[derive(Debug, thiserror::Error)]
@@ -51,8 +80,8 @@ pub enum ServeError {
 /// Returns the reason why this server cannot serve the file.
 pub async fn verified_path(server: &Server, sha256: &str) -> Result<PathBuf, ServeError> {
     server.store.read(|state| owners(state, sha256).next().map(drop)).ok_or(ServeError::Unknown)?;
-    if server.artifacts.is_intact(sha256, store::VERIFY_BEFORE_SERVING).await? {
-        return Ok(server.artifacts.path(sha256)?);
+    if server.artifacts.files.is_intact(sha256, sha256, VERIFY_BEFORE_SERVING).await? {
+        return Ok(server.artifacts.files.path(sha256)?);
     }
     Err(server.store.read(|state| {
         let is_elsewhere = owners(state, sha256).any(|it| state.artifact_holders(it).any(|id| id != server.id));
@@ -70,7 +99,7 @@ pub async fn verified_path(server: &Server, sha256: &str) -> Result<PathBuf, Ser
 /// # Errors
 /// Fails if this server has no intact copy.
 pub async fn read_for_peer(server: &Server, sha256: &str, offset: u64) -> Result<Bytes, SignError> {
-    let chunk = async { Ok(store::read(verified_path(server, sha256).await?, offset).await?) };
+    let chunk = async { Ok(files::read(verified_path(server, sha256).await?, offset).await?) };
     chunk.await.map(Bytes).map_err(|error: ServeError| SignError::Unavailable(error.to_string()))
 }
 

@@ -52,10 +52,9 @@ fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(A
     let (mut snapshots, mut files) = (Vec::new(), Vec::new());
     for cluster in state.clusters.values() {
         let mut kept = cluster.snapshots.good();
-        if let Some(newest) = kept.rfind(|it| store.disk().is_intact(&it.key.id, it.content.sha256).unwrap_or_default())
-        {
+        if let Some(newest) = kept.rfind(|it| store.is_intact(it)) {
             snapshots.push(backup::snapshot_input(sealer, cluster, newest)?);
-            files.push(store.disk().path(&newest.key.id)?);
+            files.push(store.path(&newest.key.id)?);
         }
     }
     Ok((backup::seal((&state, &survivor.history), sealer, index, recipient, snapshots)?, files))

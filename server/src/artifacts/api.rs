@@ -20,13 +20,7 @@ use muster_state::{
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
-use super::{
-    ServeError, owners,
-    reconcile::report_copies,
-    reserved_bytes,
-    store::{self, LastUse, VERIFY_EVERY},
-    verified_path, wire,
-};
+use super::{ServeError, owners, reconcile::report_copies, reserved_bytes, verified_path, wire};
 use crate::api::{
     admin::{
         RpcResult,
@@ -36,7 +30,10 @@ use crate::api::{
     caller::NodeCaller,
     status::{operation_status, propose_status, read_status, refusal_status, with_reason},
 };
-use crate::context::{OperationError, Server};
+use crate::context::{
+    OperationError, Server,
+    files::{self, Content, LastUse, VERIFY_EVERY},
+};
 
 /// How long one call may download. The agent then calls again and queues behind the others, so that
 /// slow or stalled machines cannot hold all permits.
@@ -56,10 +53,10 @@ pub(crate) async fn upload(
     if !(1..=FILE_BYTES_MAX).contains(&size) {
         return Err(operation_status(OperationError::invalid("size", format!("must be 1 to {FILE_BYTES_MAX} bytes"))));
     }
-    let reserved = reserved_bytes(server);
-    let append = server.artifacts.work(&sha256, move |file| {
+    let (content, reserved) = (Content { size, sha256: sha256.clone() }, reserved_bytes(server));
+    let append = server.artifacts.files.work(&sha256, move |file| {
         file.last_use = LastUse::Upload(Instant::now());
-        file.append((offset, size), &data, reserved)
+        file.append(&content, offset, &data, reserved)
     });
     let offset = append.await.map_err(|error| {
         let (code, reason) = match error.kind() {
@@ -82,8 +79,8 @@ pub(crate) async fn add(server: &Server, request: Request<AddArtifactRequest>) -
         checked.map_err(|error| read_status(&error))?.map_err(|refusal| refusal_status(&refusal))?;
     } else {
         for file in &artifact.files {
-            let size = file.size;
-            let check = server.artifacts.work(&file.sha256, move |file| file.has_size(size, VERIFY_EVERY));
+            let content = Content { size: file.size, sha256: file.sha256.clone() };
+            let check = server.artifacts.files.work(&file.sha256, move |file| file.has(&content, VERIFY_EVERY));
             if !check.await.map_err(|error| operation_status(anyhow::Error::from(error).into()))? {
                 let why = format!("server {} does not have {}: upload it to this server first", server.id, file.name);
                 return Err(with_reason(Code::FailedPrecondition, why, "FilesMissing"));
@@ -158,7 +155,7 @@ async fn send_time_slice(
     reader: &StreamSender<ArtifactChunk>,
 ) -> Result<(), Status> {
     let path = verified_path(server, sha256).await.map_err(|error| to_status(&error))?;
-    let Ok(Ok(_permit)) = timeout(QUEUE_TIMEOUT, server.artifacts.downloads().acquire()).await else {
+    let Ok(Ok(_permit)) = timeout(QUEUE_TIMEOUT, server.artifacts.downloads.acquire()).await else {
         return Err(Status::resource_exhausted(format!("server {} is busy with other downloads", server.id)));
     };
     let sent = timeout(TIME_SLICE, send_from(path, offset, reader)).await;
@@ -167,7 +164,7 @@ async fn send_time_slice(
 
 async fn send_from(path: PathBuf, mut offset: u64, reader: &StreamSender<ArtifactChunk>) -> Result<(), ServeError> {
     loop {
-        let data = store::read(path.clone(), offset).await?;
+        let data = files::read(path.clone(), offset).await?;
         offset += data.len() as u64;
         if data.is_empty() || reader.send(ArtifactChunk { data }).await.is_err() {
             return Ok(());

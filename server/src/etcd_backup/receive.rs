@@ -54,15 +54,14 @@ pub async fn receive(server: &Server, chunk: SnapshotChunk) -> Result<(), SignEr
     let cluster = server.store.read(check)?;
     let verifier = (offset == 0).then(|| verifier(server, &cluster, &id)).transpose()?;
     let unstored = |error: std::io::Error| SignError::Request(format!("server {}: {error}", server.id));
-    let name = id.clone();
-    let written = store.work(move |disk| disk.append_verified(&name, (offset, bytes), &data.0, verifier)).await;
-    let Some(whole) = written.map_err(unstored)? else { return Ok(()) };
-    let (bytes, sha256) = (whole.bytes, whole.sha256);
+    let written = Box::pin(store.receive(&id, (offset, bytes), data.0, verifier)).await;
+    let Some(upload) = written.map_err(unstored)? else { return Ok(()) };
+    let (bytes, sha256) = (upload.file_bytes, upload.sha256());
     // A simulated machine has no PKI.
-    let verified = whole.verifier.as_ref().filter(|_| !simulated);
+    let verified = (!simulated).then_some(&upload.verifier);
     let stale_pki = server.store.read(|state| Some(verified?.stale_pki(state.clusters.get(&cluster)?)));
-    let info = whole.verifier.as_ref().map(|verifier| verifier.info.clone()).unwrap_or_default();
-    store.work(move |disk| disk.keep(whole)).await.map_err(unstored)?;
+    let info = upload.verifier.info.clone();
+    drop(upload);
     let content = SnapshotContent {
         bytes,
         sha256,

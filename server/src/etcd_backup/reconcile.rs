@@ -4,22 +4,23 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
-use anyhow::anyhow;
+use anyhow::Context as _;
 use muster_state::{Change, State, command::RecordSnapshotCopies, etcd_backup::COPIES, record::Snapshot};
-use tokio::time::{sleep, timeout};
 
-use super::source::{Source, other_holders, verify_local_copy};
-use crate::context::Server;
-
-/// Interval between reconciliations while the state is unchanged.
-const RESYNC_INTERVAL: Duration = Duration::from_secs(15);
-/// Minimum delay between reads of the state, because clusters change often while machines join.
-const DEBOUNCE: Duration = Duration::from_millis(200);
-/// Interval between checksum verifications of all local copies, to detect disk corruption.
-const VERIFY_EVERY: Duration = Duration::from_secs(24 * 3_600);
+use super::{
+    source::{other_holders, verify_local_copy},
+    store::content,
+};
+use crate::{
+    context::{
+        Server,
+        files::{MissingFile, Pacer, VERIFY_EVERY},
+    },
+    peers::backend::FileRequest,
+};
 
 /// A snapshot that this server should store.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,9 +39,9 @@ pub async fn keep(server: Server) {
     if server.store.until(|change| matches!(change, Change::Server(_)), is_known).await.is_err() {
         return;
     }
-    let mut watch = server.store.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
-    let (mut last, mut last_resync, mut verified) = (None, Instant::now(), Instant::now());
-    let mut problem = String::new();
+    let watch = server.store.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
+    let mut pacer = Pacer::new("etcd snapshots", &server.snapshots.files, watch);
+    let (mut last, mut verified) = (None, Instant::now());
     loop {
         let now = server.store.read(|state| wanted(state, server.id));
         if verified.elapsed() >= VERIFY_EVERY {
@@ -49,18 +50,13 @@ pub async fn keep(server: Server) {
             }
             verified = Instant::now();
         }
-        if last.as_ref() != Some(&now) || last_resync.elapsed() >= RESYNC_INTERVAL {
-            let found =
-                Box::pin(reconcile_once(&server, &now)).await.err().map(|err| format!("{err:#}")).unwrap_or_default();
-            if !found.is_empty() && found != problem {
-                tracing::warn!(err = found, "failed to sync etcd snapshots to this server; retrying");
-            }
-            (last, last_resync, problem) = (Some(now), Instant::now(), found);
+        if last.as_ref() != Some(&now) || pacer.is_due() {
+            pacer.record(Box::pin(reconcile_once(&server, &now)).await);
+            last = Some(now);
         }
-        if let Ok(Err(_stopped)) = timeout(RESYNC_INTERVAL, watch.changed()).await {
+        if !pacer.wait().await {
             return;
         }
-        sleep(DEBOUNCE).await;
     }
 }
 
@@ -111,9 +107,9 @@ fn fitting<'a>(wanted: &'a [Wanted], local: &BTreeSet<String>, available: i128) 
 
 async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()> {
     let store = &server.snapshots;
-    let (local, incoming, available) =
-        store.work(|disk| Ok((disk.list()?, disk.incoming(), disk.available_bytes()?))).await?;
-    let fitting = fitting(wanted, &local, available);
+    let listing = store.files.list().await?;
+    let local = &listing.complete;
+    let fitting = fitting(wanted, local, store.files.available_bytes().await?);
     // Read the state after the disk, so that it includes every snapshot that has started to arrive.
     let (pending, now) = server.store.read(|state| {
         let pending = state.clusters.values().filter_map(|cluster| cluster.snapshots.pending.as_ref());
@@ -123,8 +119,10 @@ async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()
     let should_keep = |id: &String| {
         pending.contains(id) || fitting.iter().any(|it| it.key.id == *id) || (is_in(&now, id) && !is_in(wanted, id))
     };
-    let obsolete: Vec<String> = local.iter().chain(&incoming).filter(|id| !should_keep(id)).cloned().collect();
-    store.work(move |disk| obsolete.iter().try_for_each(|id| disk.remove(id))).await?;
+    let obsolete: Vec<String> = listing.all.iter().filter(|id| !should_keep(id)).cloned().collect();
+    for id in obsolete {
+        store.remove(&id).await?;
+    }
     report_copies(server).await?;
     let mut outcome = Ok(());
     for snapshot in fitting.into_iter().filter(|snapshot| !local.contains(&snapshot.key.id)) {
@@ -142,7 +140,7 @@ async fn report_copies(server: &Server) -> anyhow::Result<()> {
         let all = state.clusters.values().flat_map(|cluster| &cluster.snapshots.kept);
         all.map(|it| (it.key.id.clone(), !it.servers.contains(&server.id))).collect()
     });
-    let local = server.snapshots.work(super::store::Disk::list).await?;
+    let local = server.snapshots.files.list().await?.complete;
     copies.retain(|id, has| *has == local.contains(id));
     if !copies.is_empty() {
         server.store.propose(RecordSnapshotCopies { server: server.id, copies }).await?;
@@ -152,29 +150,19 @@ async fn report_copies(server: &Server) -> anyhow::Result<()> {
 
 /// Copies a snapshot from the first server that has an intact copy.
 async fn fetch(server: &Server, snapshot: &Snapshot) -> anyhow::Result<()> {
-    let mut outcome = Err(anyhow!("no other server has etcd snapshot {}", snapshot.number));
-    for holder in other_holders(server, snapshot) {
-        outcome = copy(server, &snapshot.key.id, Source::at(server, snapshot, holder)).await;
-        if outcome.is_ok() {
-            break;
-        }
-    }
-    outcome
-}
-
-async fn copy(server: &Server, id: &str, mut source: Source) -> anyhow::Result<()> {
-    let (mut offset, bytes) = (0, source.bytes());
-    while !source.is_finished() {
-        let (chunk, id) = (source.next_chunk().await, id.to_owned());
-        let next = offset + chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
-        let written = server.snapshots.work(move |disk| match chunk {
-            Ok(chunk) => disk.append(&id, (offset, bytes), &chunk)?.map_or(Ok(()), |whole| disk.keep(whole)),
-            Err(error) => disk.remove(&id).and(Err(std::io::Error::other(format!("{error:#}")))),
-        });
-        written.await?;
-        offset = next;
-    }
-    Ok(())
+    let (store, number) = (&server.snapshots, snapshot.number);
+    // The node may have started its upload here and finished it on another server.
+    store.cancel_upload(&snapshot.key.id).await?;
+    let missing = MissingFile {
+        store: &store.files,
+        name: &snapshot.key.id,
+        content: content(snapshot),
+        request: |id, offset| FileRequest::EtcdSnapshot { id, offset },
+        reserved: 0,
+    };
+    let holders = other_holders(server, snapshot);
+    let fetched = missing.fetch(server, &holders, "no other server has it".to_owned()).await;
+    fetched.with_context(|| format!("copying etcd snapshot {number}"))
 }
 
 #[cfg(test)]

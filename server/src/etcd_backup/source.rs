@@ -1,11 +1,17 @@
 //! Reads an encrypted etcd snapshot in chunks, from this server's disk or from another server.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, ensure};
 use muster_state::{Bytes, Digest, record::Snapshot};
 use sha2::{Digest as _, Sha256};
 
+use super::store::content;
 use crate::{
-    context::{Server, files::read_from_peer},
+    context::{
+        Server,
+        files::{self, read_from_peer},
+    },
     peers::backend::{FileRequest, SignError},
 };
 
@@ -52,7 +58,7 @@ impl Source {
         None
     }
 
-    pub(super) fn at(server: &Server, snapshot: &Snapshot, holder: u64) -> Self {
+    fn at(server: &Server, snapshot: &Snapshot, holder: u64) -> Self {
         Self { server: server.clone(), snapshot: snapshot.clone(), holder, offset: 0, hash: Sha256::new() }
     }
 
@@ -84,7 +90,7 @@ impl Source {
     async fn read(&self) -> anyhow::Result<Vec<u8>> {
         let (server, id, offset) = (&self.server, self.snapshot.key.id.clone(), self.offset);
         if self.holder == server.id {
-            return Ok(server.snapshots.work(move |disk| disk.read(&id, offset)).await?);
+            return Ok(files::read(server.snapshots.path(&id)?, offset).await?);
         }
         read_from_peer(server, self.holder, FileRequest::EtcdSnapshot { id, offset }).await
     }
@@ -97,15 +103,8 @@ pub(super) fn other_holders(server: &Server, snapshot: &Snapshot) -> Vec<u64> {
 
 /// Checks whether the local copy is intact. A corrupt copy is deleted, so that it is fetched again.
 pub(super) async fn verify_local_copy(server: &Server, snapshot: &Snapshot) -> bool {
-    let (id, sha256) = (snapshot.key.id.clone(), snapshot.content.sha256);
-    let verification = server.snapshots.work(move |disk| {
-        if !disk.is_intact(&id, sha256)? {
-            tracing::error!(id, "deleting this server's damaged copy of an etcd snapshot; check its disk");
-            return disk.remove(&id).map(|()| false);
-        }
-        Ok(true)
-    });
-    verification.await.unwrap_or_default()
+    let sha256 = content(snapshot).sha256;
+    server.snapshots.files.is_intact(&snapshot.key.id, &sha256, Duration::ZERO).await.unwrap_or_default()
 }
 
 /// Reads one chunk of the local copy on behalf of server `from`.
@@ -117,6 +116,7 @@ pub async fn read_for(server: &Server, from: u64, id: String, offset: u64) -> Re
     if !server.store.read(|state| state.snapshot_keepers().contains(&from)) {
         return Err(SignError::Request(format!("server {from} is not assigned to store etcd snapshots")));
     }
-    let chunk = server.snapshots.work(move |disk| disk.read(&id, offset)).await;
-    chunk.map(Bytes).map_err(|error| SignError::Unavailable(error.to_string()))
+    let unavailable = |error: std::io::Error| SignError::Unavailable(error.to_string());
+    let path = server.snapshots.path(&id).map_err(unavailable)?;
+    files::read(path, offset).await.map(Bytes).map_err(unavailable)
 }

@@ -103,7 +103,7 @@ fn put_snapshots(config: &Config, state: &State, enclosed: &[EmbeddedEtcdSnapsho
         for snapshot in &cluster.snapshots.kept {
             let (id, content) = (&snapshot.key.id, &snapshot.content);
             let Some(found) = enclosed.iter().find(|it| it.sha256 == content.sha256) else { continue };
-            if let Err(err) = found.read_with(|from| store.disk().put(id, (content.bytes, content.sha256), from)) {
+            if let Err(err) = found.read_with(|from| store.put(id, (content.bytes, content.sha256), from)) {
                 tracing::error!(cluster = cluster.spec.name, %err, "failed to restore the cluster's etcd snapshot; keep the backup");
             }
         }

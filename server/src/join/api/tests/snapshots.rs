@@ -84,9 +84,15 @@ async fn tampered_or_forged_etcd_snapshot_is_rejected() {
     let mut changed = honest.clone();
     changed.data.0[100_000] ^= 1;
     assert!(put(changed).await.is_err());
-    assert!(!server.snapshots.disk().path(&id).unwrap().exists());
+    assert!(!server.snapshots.path(&id).unwrap().exists());
     put(honest.clone()).await.unwrap();
     assert!(matches!(put(honest).await, Err(SignError::Refused(_))), "twice");
+    let stored = server.store.read(|state| state.cluster_named("prod").unwrap().snapshots.kept[0].clone());
+    assert!(server.snapshots.is_intact(&stored));
+    for sha256 in [id.clone(), hex::encode(stored.content.sha256.0)] {
+        let read = server.read_file(server.id, FileRequest::Artifact { sha256, offset: 0 }).await;
+        assert!(read.is_err(), "a snapshot is no artifact");
+    }
     assert!(
         server.read_file(2, FileRequest::EtcdSnapshot { id, offset: 0 }).await.is_err(),
         "server 2 does not store this snapshot"
@@ -109,7 +115,29 @@ async fn etcd_snapshot_with_wrong_key_or_checksum_is_rejected() {
         let refused = receive(server, mk_piece(server, &node, &id, data)).await.unwrap_err();
         assert!(refused.to_string().contains(expected), "{refused}");
     }
-    assert!(!server.snapshots.disk().path(&id).unwrap().exists());
+    assert!(!server.snapshots.path(&id).unwrap().exists());
+    test_server.stop().await;
+}
+
+#[tokio::test]
+async fn chunk_that_does_not_continue_an_upload_discards_it() {
+    let test_server = fleet_with_a_token().await;
+    let (server, machine, id) = (&test_server.server, Machine::new(), "a".repeat(64));
+    let node = request_snapshot(server, &machine, &id).await;
+    let (plain, public) =
+        (archive(&Preamble::default(), &database()), SealingPrivateKey::from_bytes(&KEY).unwrap().public());
+    let total_bytes = encrypted_bytes(plain.len() as u64);
+    let first = encrypt_chunk(&public, (0, total_bytes), &plain[..CHUNK_BYTES as usize]).unwrap();
+    let next = first.len() as u64;
+    let rest = (total_bytes - next) as usize;
+    let partial = server.snapshots.path(&id).unwrap().with_extension("partial");
+    for (offset, length, expected) in [(next + 1, 1, "out of order"), (next, rest + 1, "size"), (next, 0, "size")] {
+        receive(server, SnapshotChunk { total_bytes, ..mk_piece(server, &node, &id, first.clone()) }).await.unwrap();
+        assert!(partial.exists());
+        let piece = SnapshotChunk { offset, total_bytes, ..mk_piece(server, &node, &id, vec![0; length]) };
+        let refused = receive(server, piece).await.unwrap_err();
+        assert!(refused.to_string().contains(expected) && !partial.exists(), "{refused}");
+    }
     test_server.stop().await;
 }
 
@@ -189,8 +217,10 @@ async fn snapshot_that_is_missing_foreign_or_damaged_is_not_restorable() {
     assert!(problem().await.contains("from another cluster"));
     let refused = Box::pin(Download::begin(server, node, key)).await.err().unwrap().to_string();
     assert!(refused.contains("target of a running restore"), "{refused}");
-    let path = server.snapshots.disk().path(&id).unwrap();
+    let path = server.snapshots.path(&id).unwrap();
     std::fs::write(&path, &std::fs::read(&path).unwrap()[1..]).unwrap();
+    let stored = server.store.read(|state| state.clusters[&cluster].snapshots.kept[0].clone());
+    assert!(!server.snapshots.is_intact(&stored));
     assert!(problem().await.contains("intact copy"));
     test_server.stop().await;
 }
