@@ -1,5 +1,6 @@
 //! A Muster server process under test, with an admin CLI configured for it.
 
+mod commands;
 mod settings;
 
 use std::fs;

@@ -9,11 +9,11 @@ use muster_state::{
     Change, CommandEnvelope, NodeId, Reason,
     command::{ObserveNodes, RecordApiAccess, RecordDisconnection, RecordHealth, RecordHello},
     limits,
-    record::{ApiNode, Attachment, Cluster, ClusterHealth, Condition, LinkCondition, StreamEnd},
+    record::{ApiNode, Attachment, ClusterHealth, Condition, LinkCondition, StreamEnd},
 };
 use strum::VariantArray as _;
 
-use crate::world::{self, World, driver};
+use crate::world::{self, World, cluster, driver};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
@@ -41,10 +41,6 @@ pub(crate) fn random(kind: u8, status: u8) -> RecordHealth {
 
 pub(crate) fn link(condition: LinkCondition, message: &str) -> RecordApiAccess {
     RecordApiAccess { cluster: "c1".into(), condition, message: message.into(), cluster_info_public: None }
-}
-
-fn cluster(world: &World) -> &Cluster {
-    &world.state.clusters[&"c1".into()]
 }
 
 #[test]

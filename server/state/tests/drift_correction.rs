@@ -4,21 +4,17 @@ use muster_state::{
     JobId, NodeId, Reason,
     command::{JobOutcome, ReconcileMachine, RecordDriftCheck, RecordHello, RecordSettings, Report},
     facts::Preflight,
-    record::{Attachment, Cluster, Configuration},
+    record::{Attachment, Configuration},
 };
 use serde_json::json;
 
-use crate::world::{self, DAY_MS, World};
+use crate::world::{self, DAY_MS, World, cluster};
 
 const PLANES: [&str; 3] = ["01node", "02node", "03node"];
 const WORKER: &str = "04node";
 
 pub(crate) fn reconciled(started_ms: u64, corrected: &str) -> RecordSettings {
     RecordSettings { cluster: "c1".into(), started_ms, corrected: corrected.into() }
-}
-
-fn cluster(world: &World) -> &Cluster {
-    &world.state.clusters[&"c1".into()]
 }
 
 /// Makes the node's agent report that it runs `version`.

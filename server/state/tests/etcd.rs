@@ -2,7 +2,7 @@
 //! lock.
 
 use muster_state::{
-    ClusterId, NodeId, Phase, Refusal,
+    NodeId, Phase, Refusal,
     command::{DropEtcdLearner, EndEtcdRemoval, EtcdObserved, GrantLock, ObserveEtcd, RemoveEtcdMember, RemoveNode},
     etcd::{check_removal, is_peer_url_of, quorum},
     record::{ClusterLock, EtcdMember, EtcdView, JobKind, LockKind, WatchedMember},
@@ -10,14 +10,10 @@ use muster_state::{
 use proptest::prelude::*;
 
 use crate::world::driver::done;
-use crate::world::{World, driver::failure};
+use crate::world::{World, c1, driver::failure, has_event};
 
 mod histories;
 mod replacing;
-
-fn c1() -> ClusterId {
-    "c1".into()
-}
 
 /// Returns a member named `cp{machine}` at `192.0.2.{machine}`. An unstarted member has no name.
 fn watched(id: &str, machine: u8, started: bool, learner: bool, healthy: bool) -> WatchedMember {
@@ -66,10 +62,6 @@ fn grant(node: &NodeId) -> GrantLock {
 
 fn refusal_code(refused: Result<(), Refusal>) -> &'static str {
     refused.expect_err("it is refused").reason_code()
-}
-
-fn has_event(world: &World, reason: &str) -> bool {
-    world.state.events.iter().any(|event| event.reason.name() == reason)
 }
 
 /// Enrols a control plane that reports the address `192.0.2.{number}`.

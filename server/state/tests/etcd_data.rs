@@ -11,8 +11,8 @@ use muster_state::{
 };
 
 use crate::maintenance::{ask, steer};
-use crate::snapshots::{self, begin, cluster, formed, is_due_after, kept};
-use crate::world::{DAY_MS, World};
+use crate::snapshots::{self, begin, formed, is_due_after, kept};
+use crate::world::{DAY_MS, World, cluster};
 
 /// The UID of `kube-system`, etcd's cluster ID and the revision.
 type Data = (&'static str, &'static str, u64);

@@ -3,30 +3,22 @@
 mod histories;
 
 use muster_state::{
-    ClusterId, NodeId, PauseReason, Refusal,
+    NodeId, PauseReason, Refusal,
     command::{
         AdvanceRestore, ControlMaintenance, EtcdObserved, JobOutcome, MaintenanceAction, ObserveEtcd, RecordApiAccess,
         RecordDisconnection, RecordDrain, RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
     },
-    record::{Attachment, Cluster, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
+    record::{Attachment, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
     restore::RestoreProgress,
 };
 
 use crate::snapshots;
-use crate::world::{self, World, driver};
+use crate::world::{self, World, c1, cluster, driver};
 
 const STREAM: Attachment = Attachment { server: 1, start: 9, stream: 9 };
 
-fn c1() -> ClusterId {
-    "c1".into()
-}
-
 fn id(machine: u8) -> NodeId {
     format!("{machine:02}node").as_str().into()
-}
-
-fn cluster(world: &World) -> &Cluster {
-    &world.state.clusters[&c1()]
 }
 
 fn record(world: &World) -> &Restore {

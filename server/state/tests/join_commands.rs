@@ -1,20 +1,15 @@
 //! Tests of join commands bound to a node name: only the first CSR is approved, and only if it is
 //! that kubelet's.
 
-use std::collections::BTreeSet;
-
 use muster_state::{
     Refusal, TokenId,
-    command::{DecideCsr, MintBootstrapToken, ReleaseJoinCommand, RevokeToken, Sweep},
+    command::{MintBootstrapToken, ReleaseJoinCommand, RevokeToken, Sweep},
     csr::{CLIENT_SIGNER, CsrClaim, CsrContent, CsrDecision, SERVING_SIGNER},
     record::{BootstrapTokenState, JobKind, Purpose, Role},
 };
 
-use crate::world::{HOUR_MS, World, digest, name, secret};
-
-fn set(texts: &[&str]) -> BTreeSet<String> {
-    texts.iter().map(|text| (*text).to_owned()).collect()
-}
+use crate::linking::{decide_csr, is_denied, set};
+use crate::world::{HOUR_MS, World, events, name, secret};
 
 fn mint(id: &str, role: Role, node: &str) -> MintBootstrapToken {
     let purpose = Purpose::NamedJoinCommand(role, name(node));
@@ -46,19 +41,6 @@ fn valid_csr() -> CsrClaim {
         content: Some(content),
         node_is_ready: false,
     }
-}
-
-fn decide_csr(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrDecision {
-    let (cluster, name, digest) = ("c1".into(), format!("csr-{uid}"), digest(1));
-    world.done(DecideCsr { cluster, uid: uid.into(), name, digest, claim: claim.clone() })
-}
-
-fn is_denied(decision: &CsrDecision) -> bool {
-    matches!(decision, CsrDecision::Deny(_))
-}
-
-fn events(world: &World, reason: &str) -> usize {
-    world.state.events.iter().filter(|event| event.reason.name() == reason).count()
 }
 
 #[test]

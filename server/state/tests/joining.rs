@@ -3,7 +3,7 @@
 mod resuming;
 
 use muster_state::{
-    ClusterId, NodeId, Phase, Reason, Refusal,
+    NodeId, Phase, Reason, Refusal,
     command::{
         AdvanceTokens, EvaluatePreflight, GrantLock, Instruct, JobOutcome, LockNode, MintBootstrapToken, ReleaseLock,
         RemoveNode, Report, RetryNode, RevokeToken, TokenStep,
@@ -15,14 +15,10 @@ use muster_state::{
 
 use crate::world::driver::done;
 use crate::world::{
-    HOUR_MS, World,
+    HOUR_MS, World, c1,
     driver::{failure, member, observe_etcd},
     hello, secret,
 };
-
-fn c1() -> ClusterId {
-    "c1".into()
-}
 
 fn lock(world: &World, kind: LockKind) -> ClusterLock {
     world.state.clusters[&c1()].lock(kind)

@@ -1,12 +1,12 @@
 //! Tests of manifests and of users' client certificates for a cluster's API.
 
 use muster_state::{
-    ClusterId, Reason, Refusal,
+    Reason, Refusal,
     command::{AddUser, Applied, RecordApplied, ReleaseClusterCertificate, RevokeUser, SetManifests},
-    record::{Cluster, ManifestsOutcome, SealedSecret, UserRole},
+    record::{ManifestsOutcome, SealedSecret, UserRole},
 };
 
-use crate::world::{self, World, digest};
+use crate::world::{self, World, cluster, digest};
 
 pub(crate) fn manifests(revision: u64) -> SetManifests {
     let secret = SealedSecret { revision, ..world::secret(9) };
@@ -38,10 +38,6 @@ fn formed() -> World {
     let mut world = World::busy();
     world.settle();
     world
-}
-
-fn cluster(world: &World) -> &Cluster {
-    &world.state.clusters[&ClusterId::from("c1")]
 }
 
 fn apply(world: &mut World, revision: u64, problem: Option<&str>) -> ManifestsOutcome {

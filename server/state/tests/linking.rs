@@ -14,7 +14,7 @@ use muster_state::{
 };
 use proptest::prelude::*;
 
-use crate::world::{self, World, digest, driver::failure};
+use crate::world::{self, World, digest, driver::failure, has_event};
 
 pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
@@ -22,13 +22,7 @@ pub(crate) fn set(texts: &[&str]) -> BTreeSet<String> {
 
 /// Returns a world with a joining worker, the worker's ID and its bootstrap token.
 pub(crate) fn mk_joining() -> (World, NodeId, TokenId) {
-    let mut world = World::with_approval();
-    let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, JobKind::WaitReady);
-    let id = world.worker(2);
-    world.advance_to(&id, JobKind::JoinWorker);
-    let token = world.node(&id).bootstrap_token.clone().unwrap();
-    (world, id, token)
+    world::with_joining_worker(World::with_approval())
 }
 
 pub(crate) fn node_name(world: &World, id: &NodeId) -> String {
@@ -70,10 +64,6 @@ pub(crate) fn decide_csr(world: &mut World, uid: &str, claim: &CsrClaim) -> CsrD
 
 pub(crate) fn is_denied(decision: &CsrDecision) -> bool {
     matches!(decision, CsrDecision::Deny(_))
-}
-
-pub(crate) fn has_event(world: &World, reason: &str) -> bool {
-    world.state.events.iter().any(|event| event.reason.name() == reason)
 }
 
 #[test]

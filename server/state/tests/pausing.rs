@@ -3,18 +3,14 @@
 use muster_state::{
     NodeId, PauseReason, Refusal,
     command::{AdoptNode, GrantLock, MaintenanceAction, RecordClock, RecordHello, RecordLostEntries, UpdateCluster},
-    record::{Cluster, JobKind, LockKind},
+    record::{JobKind, LockKind},
 };
 
 use crate::{
     certificates,
     maintenance::steer,
-    world::{self, DAY_MS, World, driver},
+    world::{self, DAY_MS, World, cluster, driver},
 };
-
-fn cluster(world: &World) -> &Cluster {
-    &world.state.clusters[&"c1".into()]
-}
 
 /// Makes a machine report its clock offset and certificates that are due for renewal.
 fn report(world: &mut World, machine: u8, clock_offset_ms: i64) {

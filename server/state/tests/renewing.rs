@@ -4,19 +4,14 @@ use muster_state::{
     NodeId, TokenId,
     command::{AdvanceTokens, RevokeToken, TokenStep},
     limits,
-    record::{BootstrapToken, BootstrapTokenState, JobKind},
+    record::{BootstrapToken, BootstrapTokenState},
 };
 
-use crate::world::{HOUR_MS, World};
+use crate::world::{HOUR_MS, World, with_joining_worker};
 
 /// Returns a joining worker whose bootstrap token is valid for 1 hour.
 fn mk_joining() -> (World, NodeId, TokenId) {
-    let mut world = World::new();
-    let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, JobKind::WaitReady);
-    let id = world.worker(2);
-    world.advance_to(&id, JobKind::JoinWorker);
-    let token = world.node(&id).bootstrap_token.clone().unwrap();
+    let (mut world, id, token) = with_joining_worker(World::new());
     let (now_ms, record) = (world.now_ms, world.state.bootstrap_tokens.get_mut(&token).unwrap());
     (record.ttl_ms, record.expires_ms) = (HOUR_MS, now_ms + HOUR_MS);
     (world, id, token)

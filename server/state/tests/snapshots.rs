@@ -6,10 +6,10 @@ use muster_state::{
         AdoptNode, BeginSnapshot, PinSnapshot, RecordHello, RecordSnapshot, RecordSnapshotCopies, ReleaseSnapshot,
         Report,
     },
-    record::{Attachment, Cluster, JobKind, SnapshotContent, SnapshotKey},
+    record::{Attachment, JobKind, SnapshotContent, SnapshotKey},
 };
 
-use crate::world::{self, DAY_MS, World, digest, driver};
+use crate::world::{self, DAY_MS, World, cluster, digest, driver};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -48,10 +48,6 @@ pub(crate) fn formed() -> World {
         world.done(RecordHello { stream, ..world::hello(&node, world.node(&node).facts.clone()) });
     }
     world
-}
-
-pub(crate) fn cluster(world: &World) -> &Cluster {
-    &world.state.clusters[&ClusterId::from("c1")]
 }
 
 pub(crate) fn kept(world: &World) -> Vec<u64> {

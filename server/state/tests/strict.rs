@@ -16,19 +16,13 @@ use muster_state::{
 use proptest::prelude::*;
 
 use crate::{
-    linking::{attacks, decide_csr, has_event, is_denied, is_revoked_but_not_locked, node_name, valid_csr},
-    world::{HOUR_MS, World, name, secret},
+    linking::{attacks, decide_csr, is_denied, is_revoked_but_not_locked, node_name, valid_csr},
+    world::{HOUR_MS, World, has_event, name, secret, with_joining_worker},
 };
 
 /// Returns a strict cluster with a joining worker, the worker's ID and its bootstrap token.
 fn mk_joining() -> (World, NodeId, TokenId) {
-    let mut world = World::approving(CsrApproval::Strict);
-    let first = world.control_plane(1, "cp1");
-    world.advance_to(&first, JobKind::WaitReady);
-    let id = world.worker(2);
-    world.advance_to(&id, JobKind::JoinWorker);
-    let token = world.node(&id).bootstrap_token.clone().unwrap();
-    (world, id, token)
+    with_joining_worker(World::approving(CsrApproval::Strict))
 }
 
 /// Like `mk_joining`, but the kubelet is starting. Also returns its CSR.

@@ -6,7 +6,7 @@ use muster_state::{
     record::{BootstrapTokenState, JobKind, Purpose, Role, TokenDifference},
 };
 
-use crate::world::{HOUR_MS, World, driver, secret};
+use crate::world::{HOUR_MS, World, driver, events, secret};
 
 /// Returns a worker that awaits its join instruction, and its bootstrap token, which is present in
 /// the cluster.
@@ -30,10 +30,6 @@ fn mk_waiting() -> (World, NodeId, TokenId) {
 
 fn report_drift(world: &mut World, token: &TokenId, differs: Option<TokenDifference>) {
     world.done(CompareTokens { cluster: "c1".into(), tokens: [(token.clone(), differs)].into() });
-}
-
-fn events(world: &World, reason: &str) -> usize {
-    world.state.events.iter().filter(|event| event.reason.name() == reason).count()
 }
 
 fn state(world: &World, token: &TokenId) -> BootstrapTokenState {

@@ -16,8 +16,8 @@ use muster_state::{
     },
     facts::{Facts, Preflight, Selector},
     record::{
-        Admission, CaCertificate, ClusterInfo, ClusterSpec, Credentials, CsrApproval, JobKinds, Kubernetes, NamedNode,
-        Origin, Pool, Role, SealedSecret,
+        Admission, CaCertificate, Cluster, ClusterInfo, ClusterSpec, Credentials, CsrApproval, JobKind, JobKinds,
+        Kubernetes, NamedNode, Origin, Pool, Role, SealedSecret,
     },
     version,
 };
@@ -144,6 +144,35 @@ impl World {
             workers_only: false,
         }
     }
+}
+
+/// Returns the ID of the cluster that every world has.
+pub(crate) fn c1() -> ClusterId {
+    "c1".into()
+}
+
+/// Returns the record of cluster `c1`.
+pub(crate) fn cluster(world: &World) -> &Cluster {
+    &world.state.clusters[&c1()]
+}
+
+/// Counts the events with this reason.
+pub(crate) fn events(world: &World, reason: &str) -> usize {
+    world.state.events.iter().filter(|event| event.reason.name() == reason).count()
+}
+
+pub(crate) fn has_event(world: &World, reason: &str) -> bool {
+    events(world, reason) > 0
+}
+
+/// Adds a control plane and a joining worker. Returns the world, the worker's ID and its bootstrap token.
+pub(crate) fn with_joining_worker(mut world: World) -> (World, NodeId, TokenId) {
+    let first = world.control_plane(1, "cp1");
+    world.advance_to(&first, JobKind::WaitReady);
+    let id = world.worker(2);
+    world.advance_to(&id, JobKind::JoinWorker);
+    let token = world.node(&id).bootstrap_token.clone().unwrap();
+    (world, id, token)
 }
 
 pub(crate) fn digest(number: u8) -> Digest {

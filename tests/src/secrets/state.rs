@@ -16,6 +16,7 @@ use muster_state::record::{BootstrapToken, Cluster};
 use muster_trust::sealing::SealingPrivateKey;
 
 use super::Inventory;
+use crate::disk::copy_tree;
 
 /// Timeout for replaying the Raft log, which takes milliseconds in a test.
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -80,26 +81,10 @@ fn add_bootstrap_token(inventory: &mut Inventory, sealer: &Sealer, token: &Boots
 pub async fn state_of(data_dir: &Path, id: u64) -> Result<State> {
     let copy = tempfile::tempdir()?;
     let copied = copy.path().join("data");
-    copy_tree(data_dir, &copied)?;
+    copy_tree(data_dir, &copied).with_context(|| data_dir.display().to_string())?;
     let consensus = muster_consensus::open(Options::new(&copied, id), Arc::new(NoPeers)).await?;
     consensus.wait_ready(READY_WITHIN).await.context("failed to replay the Raft log")?;
     let state = consensus.read(State::clone);
     consensus.shutdown().await;
     Ok(state)
-}
-
-fn copy_tree(from: &Path, to: &Path) -> Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from).with_context(|| from.display().to_string())? {
-        let (source, target) = {
-            let entry = entry?;
-            (entry.path(), to.join(entry.file_name()))
-        };
-        if source.is_dir() {
-            copy_tree(&source, &target)?;
-        } else {
-            fs::copy(source, target)?;
-        }
-    }
-    Ok(())
 }

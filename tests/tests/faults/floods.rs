@@ -13,7 +13,7 @@ use muster_server::app::memory::{ENROLMENT_CONNECTION_BYTES, shares};
 use muster_state::limits::{CSR_MAX, FACTS_MAX};
 use muster_tests::raw::{Applicant, EnrolmentOutcome, EnrolmentStream, Listener};
 use muster_tests::repository::root;
-use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually_async};
+use muster_tests::{LONG_TIMEOUT, Server, eventually_async};
 use muster_trust::{Anchor, TlsIdentity, client_config};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -30,14 +30,6 @@ const PING: u8 = 6;
 const GOAWAY: u8 = 7;
 /// The HTTP/2 error code for a peer that generates excessive load.
 const ENHANCE_YOUR_CALM: u32 = 11;
-
-/// Starts a server and returns it with an enrolment token.
-fn server_with_token() -> Result<(Server, String)> {
-    let server = Server::bootstrap()?;
-    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let created = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
-    Ok((server, created["token"].as_str().context("no token was printed")?.to_owned()))
-}
 
 /// Parses the number between `before` and `after` on a line of a file.
 fn number_in(path: &str, before: &str, after: &str) -> Result<u64> {
@@ -109,7 +101,7 @@ async fn connection_is_closed_after_too_many_malformed_requests() -> Result<()> 
 #[tokio::test(flavor = "multi_thread")]
 async fn server_cancels_call_when_grpc_timeout_expires() -> Result<()> {
     const GRPC_TIMEOUT: Duration = Duration::from_millis(200);
-    let (server, token) = server_with_token()?;
+    let (server, token) = Server::with_worker_token()?;
     let tls = connector(&server, Some(Applicant::new("silent")?.admitted(&server, &token).await?.tls()))?;
     let socket = TcpStream::connect((server.address(), Listener::Nodes.port())).await?;
     let stream = TokioIo::new(tls.connect("server.muster".try_into()?, socket).await?);
@@ -205,7 +197,7 @@ async fn pending_enrolment_streams_are_limited_to_two_per_key() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn single_node_cannot_exhaust_connection_slots() -> Result<()> {
-    let (server, token) = server_with_token()?;
+    let (server, token) = Server::with_worker_token()?;
     let node = async |name| connector(&server, Some(Applicant::new(name)?.admitted(&server, &token).await?.tls()));
     let (greedy, other) = (node("greedy").await?, node("other").await?);
     let mut held = Vec::new();
@@ -227,7 +219,7 @@ fn applicant_with_large_facts(name: &str) -> Result<Applicant> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "e2e: slow"]
 async fn enrolment_is_rate_limited_only_for_machines_without_a_valid_token() -> Result<()> {
-    let (server, token) = server_with_token()?;
+    let (server, token) = Server::with_worker_token()?;
     // The token ID is not secret.
     let guessed = format!("{}{}", &token[..13], "a".repeat(32));
     let (stranger, started_at, mut kib) = (applicant_with_large_facts("stranger")?, Instant::now(), 0);

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::raw::{Applicant, Listener};
-use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually_async};
+use muster_tests::{LONG_TIMEOUT, Server, eventually_async};
 use muster_trust::{Anchor, client_config};
 use rustls::{ClientConfig, ClientConnection};
 use rustls_pki_types::ServerName;
@@ -140,14 +140,6 @@ async fn stay_idle(mut stream: impl AsyncRead + Unpin, held: &AtomicUsize) -> Re
     Ok(())
 }
 
-/// Starts a server and returns it with an enrolment token.
-fn server_with_token() -> Result<(Server, String)> {
-    let server = Server::bootstrap()?;
-    ClusterFile::new("prod").pool("worker", "worker", "token", &[]).apply(&server)?;
-    let created = server.json(&["token", "create", "--pool", "worker", "--uses", "100"])?;
-    Ok((server, created["token"].as_str().context("no token was printed")?.to_owned()))
-}
-
 /// Connects repeatedly from one address until the future is dropped. Increments `connected` for each
 /// connection on which the server responds.
 async fn connect_repeatedly(from: Ipv4Addr, to: (Ipv4Addr, u16), tls: &Arc<ClientConfig>, connected: &AtomicUsize) {
@@ -207,7 +199,7 @@ async fn time_enrolment(server: &Server, token: &str, name: &str) -> Result<Dura
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
-    let (server, token) = server_with_token()?;
+    let (server, token) = Server::with_worker_token()?;
     let usual = time_enrolment(&server, &token, "usual").await?;
     let stages =
         [StallStage::Connected, StallStage::HandshakeStarted, StallStage::HandshakeDone, StallStage::HttpStarted];
@@ -231,7 +223,7 @@ async fn enrolment_is_unaffected_by_idle_connection_flood() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Result<()> {
-    let (server, token) = server_with_token()?;
+    let (server, token) = Server::with_worker_token()?;
     for (number, until) in (1..).zip([StallStage::Connected, StallStage::PartialHello, StallStage::HandshakeStarted]) {
         // Use the host's default source address, as an agent does.
         let from = Ipv4Addr::UNSPECIFIED;
@@ -254,7 +246,7 @@ async fn machines_connect_despite_stalled_handshakes_from_same_address() -> Resu
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "e2e: slow"]
 async fn admin_api_responds_during_unauthenticated_connection_flood() -> Result<()> {
-    let (server, _) = server_with_token()?;
+    let (server, _) = Server::with_worker_token()?;
     let hostile = |from| IdleFlood::begin(from, &server, Listener::Users, StallStage::Connected, CONNECTIONS);
     let both = [hostile(Ipv4Addr::UNSPECIFIED)?, hostile(Ipv4Addr::new(127, 66, 1, 1))?];
     for flood in &both {

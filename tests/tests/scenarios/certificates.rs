@@ -4,14 +4,6 @@ use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
 use serde_json::Value;
 
-/// Waits until the command's output contains all of `texts`.
-fn wait_for_output(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {texts:?}"), MEDIUM_TIMEOUT, || {
-        let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
-        if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
-    })
-}
-
 /// Returns the completed renewal jobs, oldest first.
 fn renewals(server: &Server) -> Result<Vec<Value>> {
     let listed: Value = serde_json::from_str(&server.done(&["job", "list", "-o", "json"])?)?;
@@ -29,9 +21,8 @@ fn control_planes_renew_their_certificates_one_at_a_time() -> Result<()> {
     first.paste(&lines[0].line, "")?;
     second.paste(&lines[1].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=2"])?;
-    wait_for_output(&server, &["describe", "node", "cp1"], &["Certificate:", "etcd/peer.crt"])?;
-    wait_for_output(
-        &server,
+    server.wait_for_output(&["describe", "node", "cp1"], &["Certificate:", "etcd/peer.crt"])?;
+    server.wait_for_output(
         &["cluster", "describe", "prod"],
         &["Certificates of control planes", "apiserver.crt", "due 2"],
     )?;
@@ -39,10 +30,10 @@ fn control_planes_renew_their_certificates_one_at_a_time() -> Result<()> {
     first.set_fault("RenewalFails")?;
     let failed = server.muster(&["cluster", "renew", "prod"])?;
     ensure!(failed.code == 1 && failed.stderr.contains("1 of 2") && failed.stderr.contains("no space"), "{failed:?}");
-    wait_for_output(&server, &["status"], &["certificates of cp1 in prod are not renewed"])?;
+    server.wait_for_output(&["status"], &["certificates of cp1 in prod are not renewed"])?;
 
     second.kill()?;
-    wait_for_output(&server, &["get", "clusters"], &["1 disconnected"])?;
+    server.wait_for_output(&["get", "clusters"], &["1 disconnected"])?;
     first.set_fault("")?;
     let short = file.text() + "  kubeadm: { cluster: { certificateValidityPeriod: 12s } }\n";
     let applied = server.muster_with(&["cluster", "apply", "-f", "-"], &short)?;

@@ -8,8 +8,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::secrets::Inventory;
 use muster_tests::{
-    ClusterFile, EnrolmentEndpoint, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Output, Server, ServerSettings,
-    eventually,
+    ClusterFile, EnrolmentEndpoint, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Server, ServerSettings, eventually,
 };
 
 /// Restarts the server so that its host uses its own local user, if the fleet issues one.
@@ -79,7 +78,7 @@ async fn compromising_a_learner_gives_an_attacker_no_secrets_or_admin_access() -
             ensure!(refused.code != 0, "{attempt:?}: {refused:?}");
         }
         fleet.servers[1].stop()?;
-        let alone = storage(&fleet.servers[1], &["force-new-cluster", "--yes"])?;
+        let alone = fleet.servers[1].storage(&["force-new-cluster", "--yes"])?;
         ensure!(alone.code != 0, "a learner forced a new fleet: {alone:?}");
         fleet.servers[0].stop()?;
         Ok(fleet.servers[1].home().to_owned())
@@ -96,12 +95,6 @@ async fn compromising_a_learner_gives_an_attacker_no_secrets_or_admin_access() -
     ensure!(inventory.len() > 15, "{inventory:?}");
     assert_eq!(inventory.scan(&[&learner])?, [], "of {} secrets", inventory.len());
     Ok(())
-}
-
-/// Runs a `muster storage` subcommand on the server's data directory.
-fn storage(server: &Server, args: &[&str]) -> Result<Output> {
-    let settings = server.home().join("server.toml").display().to_string();
-    server.muster(&[&["storage"], args, &["--config", &settings]].concat())
 }
 
 fn connected_agents(server: &Server) -> Result<u64, String> {
@@ -142,7 +135,7 @@ fn compromised_voter_cannot_control_machines_or_other_servers_after_it_is_remove
 
     // The removed voter's disk predates the removal, and its seal key still unseals the old
     // secrets.
-    ensure!(storage(&fleet.servers[2], &["force-new-cluster", "--yes"])?.code == 0);
+    ensure!(fleet.servers[2].storage(&["force-new-cluster", "--yes"])?.code == 0);
     fleet.servers[2].start()?;
     fleet.servers[2].wait_ready()?;
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;

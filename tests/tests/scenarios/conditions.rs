@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use muster_tests::{Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, eventually};
 use serde_json::Value;
 
-use crate::maintenance::{form_cluster, wait_for_output};
+use crate::maintenance::form_cluster;
 
 const DNS: &str = "DNSReady";
 /// A condition that no injected fault in these tests affects.
@@ -57,22 +57,22 @@ fn dns_failure_keeps_blocking_drains_after_a_leader_failover() -> Result<()> {
     wait_for_metric(&fleet, "false")?;
     fleet.run_ok(&["node", "drain", "w1", "--no-wait"])?;
     let held_back = ["w1 waits until the cluster is healthy: DNSReady is False"];
-    wait_for_output(&fleet, &["cluster", "describe", "prod"], &held_back)?;
+    fleet.wait_for_output(&["cluster", "describe", "prod"], &held_back)?;
 
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     fleet.leader_other_than(leader)?;
-    wait_for_output(&fleet, &["cluster", "describe", "prod"], &held_back)?;
+    fleet.wait_for_output(&["cluster", "describe", "prod"], &held_back)?;
     ensure!(condition(&fleet, DNS)? == failed, "the failover has changed {failed}");
 
     machines[0].set_fault("")?;
     wait_until_healthy(&fleet, DNS)?;
     wait_for_metric(&fleet, "true")?;
-    wait_for_output(&fleet, &["describe", "node", "w1"], &["drain, Drained"])?;
+    fleet.wait_for_output(&["describe", "node", "w1"], &["drain, Drained"])?;
     ensure!(condition(&fleet, QUORUM)? == quorum, "the failover has changed {quorum}");
     fleet.run_ok(&["node", "uncordon", "w1"])?;
     fleet.servers[leader].start()?;
-    wait_for_output(&fleet, &["status"], &["No problems"])
+    fleet.wait_for_output(&["status"], &["No problems"]).map(drop)
 }
 
 #[test]

@@ -7,7 +7,7 @@ use muster_tests::secrets::Inventory;
 use muster_tests::{ClusterFile, Fleet, Output};
 use serde_json::Value;
 
-use crate::maintenance::{form_cluster, wait_for_output};
+use crate::maintenance::form_cluster;
 
 const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "ready", "--timeout", "2m"];
 const DESCRIBE: [&str; 3] = ["cluster", "describe", "prod"];
@@ -68,7 +68,7 @@ fn configuration_change_is_rolled_out_to_affected_nodes_and_to_a_worker_that_joi
 
     machines[0].report_fault(&fleet.servers[0], "Blocks=w2")?;
     ensure!(apply_ok(&fleet, &file, &["--yes"])?.contains("muster wait cluster/prod --for ready"));
-    wait_for_output(&fleet, &DESCRIBE, &["allows no eviction"])?;
+    fleet.wait_for_output(&DESCRIBE, &["allows no eviction"])?;
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "ready", "--timeout", "3s"])?;
     ensure!(waited.code == 7 && waited.stderr.contains("allows no eviction"), "{waited:?}");
     ensure!(apply_ok(&fleet, &file, &[])?.contains("unchanged"), "repeated while the rollout runs");
@@ -106,7 +106,7 @@ fn waiting_for_a_ready_cluster_fails_if_its_rollout_is_stopped_or_cancelled() ->
     let stopped = fleet.muster(&WAIT)?;
     ensure!(stopped.code == 1 && stopped.stderr.contains("muster node retry"), "{stopped:?}");
     assert_eq!(nodes_with_job(&fleet, "update-kubelet")?.len(), 1, "the rollout stops at the first node");
-    wait_for_output(&fleet, &["status"], &["the rollout of prod has stopped", "no space left"])?;
+    fleet.wait_for_output(&["status"], &["the rollout of prod has stopped", "no space left"])?;
 
     machines[1..].iter().try_for_each(|machine| machine.set_fault(""))?;
     ensure!(fleet.run_ok(&["node", "retry", "--all"])?.contains("retried"));

@@ -2,17 +2,7 @@
 //! real binaries.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually};
-
-/// Waits until the command's output contains `text`, regardless of its exit code. Returns the
-/// output.
-fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<String> {
-    eventually(&format!("{command:?} says {text:?}"), LONG_TIMEOUT, || {
-        let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
-        let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-        if printed.contains(text) { Ok(printed) } else { Err(printed) }
-    })
-}
+use muster_tests::{ClusterFile, Server};
 
 #[test]
 #[ignore = "e2e: slow"]
@@ -27,14 +17,14 @@ fn muster_detects_and_adapts_to_a_cluster_that_was_upgraded_manually() -> Result
     second.paste(&lines[1].line, "")?;
     worker.paste(&lines[2].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=2", "--timeout", "2m"])?;
-    wait_for_output(&server, &["describe", "node", "w1"], "is newer than the control plane's")?;
+    server.wait_for_output(&["describe", "node", "w1"], &["is newer than the control plane's"])?;
 
     for plane in [&first, &second] {
         plane.set_fault("Runs=v1.37.0 Approves")?;
     }
     server.done(&["wait", "cluster/prod", "--for", "workers=1", "--timeout", "2m"])?;
-    wait_for_output(&server, &["events"], "the control planes now run v1.37.0")?;
-    wait_for_output(&server, &["events"], "deleted ClusterRoleBinding kubeadm:")?;
+    server.wait_for_output(&["events"], &["the control planes now run v1.37.0"])?;
+    server.wait_for_output(&["events"], &["deleted ClusterRoleBinding kubeadm:"])?;
     let again = server.muster_with(&["cluster", "apply", "-f", "-"], &file.text())?;
     let printed = format!("{}{}", again.stdout, again.stderr);
     ensure!(again.code == 0 && printed.contains("unchanged") && printed.contains("upgraded to v1.37.0"), "{again:?}");
@@ -42,7 +32,7 @@ fn muster_detects_and_adapts_to_a_cluster_that_was_upgraded_manually() -> Result
     // Only now, because `wait` does not succeed while the cluster is unhealthy.
     first.set_fault("Runs=v1.37.0 Approves NoNode=cp2")?;
     second.kill()?;
-    let status = wait_for_output(&server, &["status"], "member cp2 of the etcd of prod has no Node")?;
+    let status = server.wait_for_output(&["status"], &["member cp2 of the etcd of prod has no Node"])?.stdout;
     ensure!(status.contains("muster node remove cp2"), "{status}");
     Ok(())
 }

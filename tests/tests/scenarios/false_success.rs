@@ -1,20 +1,13 @@
 //! Checks that commands report success only when the cluster's observed state confirms it.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, eventually};
+use muster_tests::{ClusterFile, Server};
 
 const DATA_DIR: &str = "  kubeadm: { cluster: { etcd: { local: { dataDir: /data/etcd } } } }\n";
 
 fn apply(server: &Server, file: &str, options: &[&str]) -> Result<(i32, String)> {
     let output = server.muster_with(&[&["cluster", "apply", "-f", "-"], options].concat(), file)?;
     Ok((output.code, output.stdout + &output.stderr))
-}
-
-fn wait_for_status(server: &Server, text: &str) -> Result<i32> {
-    eventually(&format!("status says {text:?}"), LONG_TIMEOUT, || {
-        let status = server.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
-        if status.stdout.contains(text) { Ok(status.code) } else { Err(status.stdout) }
-    })
 }
 
 #[test]
@@ -72,10 +65,10 @@ fn status_reports_etcd_quorum_loss_as_the_only_problem_when_the_api_server_is_al
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
     let mut machine = server.machine("cp1")?;
     machine.paste(&lines[0].line, "")?;
-    wait_for_status(&server, "No problems: 1 machine Ready")?;
+    server.wait_for_output(&["status"], &["No problems: 1 machine Ready"])?;
     machine.set_fault("ApiServerDown EtcdNoQuorum")?;
-    assert_eq!(wait_for_status(&server, "1 problem: the etcd of prod has lost its quorum")?, 9);
+    assert_eq!(server.wait_for_output(&["status"], &["1 problem: the etcd of prod has lost its quorum"])?.code, 9);
     machine.set_fault("")?;
-    assert_eq!(wait_for_status(&server, "No problems")?, 0);
+    assert_eq!(server.wait_for_output(&["status"], &["No problems"])?.code, 0);
     Ok(())
 }

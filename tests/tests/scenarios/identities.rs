@@ -22,14 +22,9 @@ fn prod() -> Result<Server> {
     Ok(server)
 }
 
-fn token(server: &Server, args: &[&str]) -> Result<String> {
-    let created = server.json(&[&["token", "create", "--cluster", "prod"], args].concat())?;
-    created["token"].as_str().map(str::to_owned).context("no token was printed")
-}
-
 async fn worker(server: &Server, name: &str) -> Result<(Applicant, Certified)> {
     let machine = Applicant::new(name)?;
-    let certified = machine.admitted(server, &token(server, &["--pool", "worker"])?).await?;
+    let certified = machine.admitted(server, &server.token(&["--cluster", "prod", "--pool", "worker"])?).await?;
     Ok((machine, certified))
 }
 
@@ -48,7 +43,7 @@ fn status_of<T>(attempt: Result<T>) -> Result<tonic::Status> {
 #[ignore = "e2e: slow"]
 async fn csr_that_requests_extra_names_or_rights_is_rejected_without_consuming_the_token() -> Result<()> {
     let server = prod()?;
-    let token = token(&server, &["--pool", "worker"])?;
+    let token = server.token(&["--cluster", "prod", "--pool", "worker"])?;
     let machine = Applicant::new("greedy")?;
     let ca = || {
         let mut extension = CustomExtension::from_oid_content(&[2, 5, 29, 19], vec![0x30, 0x03, 0x01, 0x01, 0xff]);
@@ -106,7 +101,7 @@ async fn csr_that_requests_extra_names_or_rights_is_rejected_without_consuming_t
 #[tokio::test]
 async fn signed_enrolment_request_is_rejected_if_it_is_replayed_or_modified() -> Result<()> {
     let server = prod()?;
-    let token = token(&server, &["--pool", "worker", "--uses", "9"])?;
+    let token = server.token(&["--cluster", "prod", "--pool", "worker", "--uses", "9"])?;
     let (machine, attacker) = (Applicant::new("honest")?, Applicant::new("thief")?);
 
     // Signed for one stream, sent on another.
@@ -148,7 +143,7 @@ async fn signed_enrolment_request_is_rejected_if_it_is_replayed_or_modified() ->
 #[tokio::test]
 async fn repeated_enrolment_with_same_key_returns_same_certificate() -> Result<()> {
     let server = prod()?;
-    let token = token(&server, &["--pool", "worker"])?;
+    let token = server.token(&["--cluster", "prod", "--pool", "worker"])?;
     let machine = Applicant::new("repeats")?;
     let first = machine.admitted(&server, &token).await?;
     let again = machine.admitted(&server, &token).await?;
@@ -266,7 +261,7 @@ async fn node_cannot_report_join_steps_for_another_node() -> Result<()> {
     let bound = lines[0].line.split_whitespace().nth(1).context("no token in the command")?;
     let (control_plane, worker_machine) = (Applicant::new("cp-1")?, Applicant::new("meddler")?);
     let cp = control_plane.admitted(&server, bound).await?;
-    let meddler = worker_machine.admitted(&server, &token(&server, &["--pool", "worker"])?).await?;
+    let meddler = worker_machine.admitted(&server, &server.token(&["--cluster", "prod", "--pool", "worker"])?).await?;
     let mut cp_stream = Attached::open(&server, &cp, &control_plane).await?;
     let opened = eventually_async("an open init step", MEDIUM_TIMEOUT, async || {
         let instruction = cp_stream.instruction().await.map_err(|error| format!("{error:#}"))?;

@@ -1,14 +1,7 @@
 //! Tests the jobs that precede a join with the real binaries and simulated machines.
 
 use anyhow::{Result, ensure};
-use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
-
-fn wait_for_status(server: &Server, text: &str) -> Result<()> {
-    eventually(&format!("the status shows {text:?}"), MEDIUM_TIMEOUT, || {
-        let output = server.muster(&["status"]).map_err(|error| format!("{error:#}"))?;
-        if output.stdout.contains(text) { Ok(()) } else { Err(output.stdout) }
-    })
-}
+use muster_tests::{ClusterFile, Server};
 
 #[test]
 fn failing_install_is_reported_with_its_fix_and_the_join_follows_its_success() -> Result<()> {
@@ -18,9 +11,9 @@ fn failing_install_is_reported_with_its_fix_and_the_join_follows_its_success() -
     let mut machine = server.machine("cp1")?;
     machine.set_fault("Fails=install-software")?;
     machine.paste(&lines[0].line, "")?;
-    wait_for_status(&server, "no bundle for v1.36.2")?;
+    server.wait_for_output(&["status"], &["no bundle for v1.36.2"])?;
     file.with_software("packages").apply(&server)?;
-    wait_for_status(&server, "no space left")?;
+    server.wait_for_output(&["status"], &["no space left"])?;
     let refused = server.muster(&["node", "wipe-disk", "cp1", "no-such-disk", "--yes"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("has no disk"), "{refused:?}");
     server.done(&["node", "wipe-disk", "cp1", "--cancel"])?;

@@ -13,11 +13,10 @@ use serde_json::Value;
 
 const CANARY: &str = "canary-of-the-plugin";
 
-fn wait_for_output(server: &Server, command: &[&str], text: &str) -> Result<()> {
-    eventually(&format!("{command:?} shows {text:?}"), MEDIUM_TIMEOUT, || {
-        let printed = server.done(command).map_err(|error| format!("{error:#}"))?;
-        if printed.contains(text) { Ok(()) } else { Err(printed) }
-    })
+fn wait_for_description(server: &Server, text: &str) -> Result<()> {
+    let output = server.wait_for_output(&["describe", "cluster", "prod"], &[text])?;
+    ensure!(output.code == 0, "{output:?}");
+    Ok(())
 }
 
 fn refuses(server: &Server, command: &[&str], why: &str) -> Result<()> {
@@ -48,13 +47,13 @@ fn manifests_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     write_plugin(&plugin)?;
     // Re-sealing the manifests of 2 clusters needs more than one Raft log entry.
     server.done(&create("prod")).and_then(|_| server.done(&create("other")))?;
-    wait_for_output(&server, &describe, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
+    wait_for_description(&server, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let lines = file.apply(&server)?;
     let mut plane = server.machine("cp1")?;
     plane.paste(&lines[0].line, "")?;
-    wait_for_output(&server, &describe, "cni.yaml (1 objects): applied")?;
-    wait_for_output(&server, &describe, "10.244.0.0/16")?;
+    wait_for_description(&server, "cni.yaml (1 objects): applied")?;
+    wait_for_description(&server, "10.244.0.0/16")?;
 
     server.done(&["seal", "rotate"])?;
     eventually("the old data key is retired", MEDIUM_TIMEOUT, || {
@@ -77,7 +76,7 @@ fn manifests_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     write_plugin(&plugin)?;
     let mut printed = apply("[cni.yaml]", &["--dry-run"])? + &apply("[cni.yaml]", &[])?;
     ensure!(printed.matches("spec.manifests: objects in cni.yaml have changed").count() == 2, "{printed}");
-    wait_for_output(&server, &describe, "cni.yaml (1 objects): applied")?;
+    wait_for_description(&server, "cni.yaml (1 objects): applied")?;
     assert_ne!(applied_since()?, first);
 
     for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["audit", "export"]] {
@@ -123,7 +122,7 @@ fn user_gets_a_kubectl_certificate_for_their_role_until_their_access_is_revoked(
     let mut plane = server.machine("cp1")?;
     plane.paste(&lines[0].line, "")?;
     server.done(&["wait", "cluster/prod", "--for", "control-planes=1"])?;
-    wait_for_output(&server, &["describe", "cluster", "prod"], "Next: muster kubeconfig prod")?;
+    wait_for_description(&server, "Next: muster kubeconfig prod")?;
     refuses(&server, &["kubeconfig", "--ttl=2h"], "one hour")?;
     let written = server.muster(&["kubeconfig", "--restore-bindings"])?;
     ensure!(written.stdout.contains("(cluster-admin)") && written.stderr.contains("--address"), "{written:?}");

@@ -1,19 +1,11 @@
 //! Tests upgrades, drains and reboots of simulated machines with the real binaries.
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, Enrolment, Fleet, LONG_TIMEOUT, Machine, Swtpm, eventually};
+use muster_tests::{ClusterFile, Enrolment, Fleet, Machine, Swtpm};
 use serde_json::Value;
 
 const TO: &str = "v1.37.0";
 const WAIT: [&str; 6] = ["wait", "cluster/prod", "--for", "version=v1.37.0", "--timeout", "2m"];
-
-/// Waits until the command's output contains all of `texts`.
-pub(crate) fn wait_for_output(fleet: &Fleet, command: &[&str], texts: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {texts:?}"), LONG_TIMEOUT, || {
-        let printed = fleet.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
-        if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
-    })
-}
 
 /// Applies a cluster file, starts all its machines except the last `late`, and waits until they are
 /// Ready.
@@ -51,22 +43,18 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
 
     let stopped = fleet.muster(&WAIT)?;
     ensure!(stopped.code == 1 && stopped.stderr.contains("cp2: update-control-plane failed"), "{stopped:?}");
-    wait_for_output(
-        &fleet,
-        &["status"],
-        &["the upgrade of prod has stopped", "no space left", "muster node retry cp2"],
-    )?;
+    fleet
+        .wait_for_output(&["status"], &["the upgrade of prod has stopped", "no space left", "muster node retry cp2"])?;
     machines[3].set_fault("Runs=v1.36.2")?;
     machines[3].paste(&lines[3].line, "")?;
     fleet.run_ok(&["wait", "node/w2", "--for", "phase=Ready"])?;
     machines[1].kill()?;
     machines[1].set_fault("Blocks=w1")?;
     fleet.run_ok(&["node", "retry", "cp2"])?;
-    wait_for_output(&fleet, &["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
+    fleet.wait_for_output(&["cluster", "describe", "prod"], &["waiting for cp2: its agent is not connected"])?;
     machines[1].run_with_saved_config()?;
 
-    wait_for_output(
-        &fleet,
+    fleet.wait_for_output(
         &["get", "nodes"],
         &["db-0 may not be evicted now", "budget simulated/db allows no eviction"],
     )?;
@@ -77,8 +65,8 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     for node in items(&fleet, &["get", "nodes"])? {
         ensure!(node["preflight"]["kubeletVersion"] == TO && node["attempt"] == 1, "{node}");
     }
-    wait_for_output(&fleet, &["cluster", "describe", "prod"], &["v1.36.2 to v1.37.0, done"])?;
-    wait_for_output(&fleet, &["get", "clusters"], &[TO])?;
+    fleet.wait_for_output(&["cluster", "describe", "prod"], &["v1.36.2 to v1.37.0, done"])?;
+    fleet.wait_for_output(&["get", "clusters"], &[TO])?;
 
     let jobs = items(&fleet, &["job", "list"])?;
     let exclusive: Vec<&Value> = jobs.iter().filter(|job| job["lock"] == "control-plane").collect();
@@ -112,21 +100,20 @@ fn refused_upgrade_lists_every_problem_that_blocks_it() -> Result<()> {
 
     ensure!(fleet.run_ok(&["node", "drain", "w1"])?.contains("w1 drained"));
     fleet.run_ok(&["node", "reboot", "w2", "--yes", "--no-wait"])?;
-    wait_for_output(
-        &fleet,
+    fleet.wait_for_output(
         &["cluster", "describe", "prod"],
         &["pool w has 1 down, and maxUnavailable is 1; w1 is drained"],
     )?;
     fleet.run_ok(&["cluster", "pause"])?;
     fleet.run_ok(&["node", "uncordon", "w1"])?;
-    wait_for_output(&fleet, &["status"], &["the maintenance of prod is paused"])?;
-    wait_for_output(&fleet, &["get", "nodes"], &["its reboot has not begun yet"])?;
+    fleet.wait_for_output(&["status"], &["the maintenance of prod is paused"])?;
+    fleet.wait_for_output(&["get", "nodes"], &["its reboot has not begun yet"])?;
     fleet.run_ok(&["cluster", "resume"])?;
-    wait_for_output(&fleet, &["describe", "node", "w2"], &["last reboot ended"])?;
+    fleet.wait_for_output(&["describe", "node", "w2"], &["last reboot ended"])?;
     let output = fleet.muster(&["node", "reboot", "--pool", "cp"])?;
     ensure!(output.code == 2 && output.stderr.contains("Reboot cp1? With fewer than three"), "{output:?}");
     ensure!(fleet.run_ok(&["node", "reboot", "--pool", "cp", "--yes"])?.contains("cp1 rebooted"));
-    wait_for_output(&fleet, &["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"])
+    fleet.wait_for_output(&["audit", "list"], &["MaintainNodes", "drain w1", "maintenance pause"]).map(drop)
 }
 
 #[test]
@@ -153,12 +140,12 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
 
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
     fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--yes"])?;
-    wait_for_output(&fleet, &["get", "nodes"], &["allows no eviction"])?;
+    fleet.wait_for_output(&["get", "nodes"], &["allows no eviction"])?;
     // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
     // open.
     worker.freeze()?;
     plane.set_fault("")?;
-    wait_for_output(&fleet, &["describe", "node", before["id"].as_str().context("no id")?], &["update, Working"])?;
+    fleet.wait_for_output(&["describe", "node", before["id"].as_str().context("no id")?], &["update, Working"])?;
     worker.kill()?;
     let _second = boot(&mut worker, TO, None)?;
     fleet.run_ok(&WAIT)?;

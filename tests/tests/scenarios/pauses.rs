@@ -11,15 +11,6 @@ use serde_json::Value;
 
 const HOUR: i64 = 3600;
 
-/// Waits until the command's output contains all these texts.
-fn wait_for_output(server: &Server, command: &[&str], texts: &[&str]) -> Result<()> {
-    eventually(&format!("{command:?} shows {texts:?}"), LONG_TIMEOUT, || {
-        let printed = server.muster(command).map_err(|error| format!("{error:#}"))?.stdout;
-        let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-        if texts.iter().all(|text| printed.contains(text)) { Ok(()) } else { Err(printed) }
-    })
-}
-
 /// Waits until exactly `count` nodes match, and returns them.
 fn wait_nodes(server: &Server, count: usize, matches: impl Fn(&Value) -> bool) -> Result<Vec<Value>> {
     eventually(&format!("{count} nodes match"), LONG_TIMEOUT, || {
@@ -105,10 +96,10 @@ fn agents_reconnect_after_a_server_clock_that_was_30_days_ahead_is_corrected() -
     wait_nodes(&server, 2, |node| seconds_ahead(&node["certificateNotAfter"]) > 29 * DAY)?;
     restart_at(&mut server, &clock, 0)?;
     wait_nodes(&server, 2, |node| node["connected"] == true && seconds_ahead(&node["certificateNotAfter"]) < 2 * DAY)?;
-    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
-    wait_for_output(&server, &["doctor"], &["clock went back", "muster cluster resume prod"])?;
+    server.wait_for_output(&["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
+    server.wait_for_output(&["doctor"], &["clock went back", "muster cluster resume prod"])?;
     server.done(&["cluster", "resume"])?;
-    wait_for_output(&server, &["status"], &["No problems"])
+    server.wait_for_output(&["status"], &["No problems"]).map(drop)
 }
 
 #[test]
@@ -121,7 +112,7 @@ fn forward_clock_jump_does_not_trigger_renewal_of_control_plane_certificates() -
     restart_at(&mut server, &clock, 0)?;
     machines[..2].iter_mut().try_for_each(Machine::run_with_saved_config)?;
     wait_nodes(&server, 2, |node| node["connected"] == true)?;
-    wait_for_output(&server, &["status"], &["Muster has paused prod (ClockMovedBackwards)"])?;
+    server.wait_for_output(&["status"], &["Muster has paused prod (ClockMovedBackwards)"])?;
     let resumed = server.json(&["cluster", "resume"])?;
     let planes = resumed["controlPlaneCertificates"].as_array().context("no certificates")?;
     ensure!(planes.len() == 3 && planes.iter().all(|plane| plane["renewal"] == "NotDue"), "{planes:?}");
@@ -139,32 +130,32 @@ fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance()
     let (server, clock) = server_with(&hours(7, 10))?;
     let machines = join(&server, &["cp1", "w1"])?;
     machines[1].set_fault("RebootRequired")?;
-    wait_for_output(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
+    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
 
     // A short jump does not move the replicated state's time, so this pause ends automatically.
     clock.set(-HOUR / 4)?;
-    wait_for_output(&server, &["status"], &["Muster has paused prod"])?;
+    server.wait_for_output(&["status"], &["Muster has paused prod"])?;
     clock.set(0)?;
-    wait_for_output(&server, &["status"], &["No problems"])?;
+    server.wait_for_output(&["status"], &["No problems"])?;
 
     clock.set(8 * HOUR)?;
-    wait_for_output(&server, &["status"], &["Muster has paused prod (ClockMismatch)"])?;
+    server.wait_for_output(&["status"], &["Muster has paused prod (ClockMismatch)"])?;
     eventually("the state's time is within the hours", LONG_TIMEOUT, || {
         let events = server.done(&["token", "create", "--pool", "w"]).and_then(|_| server.events());
         let is_ahead = events.is_ok_and(|events| events.iter().any(|event| seconds_ahead(&event["at"]) > 7 * HOUR));
         if is_ahead { Ok(()) } else { Err("not yet".into()) }
     })?;
-    wait_for_output(&server, &["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
+    server.wait_for_output(&["cluster", "describe", "prod"], &["the cluster is paused: the clocks"])?;
     clock.set(0)?;
-    wait_for_output(&server, &["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
+    server.wait_for_output(&["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
     server.done(&["cluster", "resume"])?;
-    wait_for_output(&server, &["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
+    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
     let nodes = server.nodes()?;
     ensure!(nodes.iter().all(|node| node["maintenance"]["began"].is_null()), "a drain has begun: {nodes:?}");
     ensure!(count_jobs(&server, "reboot")? == 0);
 
     apply(&server, &hours(23, 2))?;
-    wait_for_output(&server, &["describe", "node", "w1"], &["last reboot ended"])
+    server.wait_for_output(&["describe", "node", "w1"], &["last reboot ended"]).map(drop)
 }
 
 #[test]
@@ -174,14 +165,14 @@ fn sole_voter_does_not_repeat_node_reboots_after_its_data_is_rolled_back() -> Re
     let mut machines = join(&server, &["cp1", "w1", "w2"])?;
     machines[0].report_fault(&server, "Blocks=w1")?;
     server.done(&["node", "reboot", "--pool", "w", "--no-wait", "--yes"])?;
-    wait_for_output(&server, &["get", "nodes"], &["allows no eviction"])?;
+    server.wait_for_output(&["get", "nodes"], &["allows no eviction"])?;
     let copy = server.home().join("copy");
     server.stop()?;
     ensure!(Command::new("cp").arg("-a").args([&server.data_dir(), &copy]).status()?.success());
     start(&mut server)?;
     machines[0].set_fault("")?;
-    wait_for_output(&server, &["describe", "node", "w2"], &["last reboot ended"])?;
-    wait_for_output(&server, &["status"], &["No problems"])?;
+    server.wait_for_output(&["describe", "node", "w2"], &["last reboot ended"])?;
+    server.wait_for_output(&["status"], &["No problems"])?;
 
     // Agents must still detect the rollback after they restart and after the log has grown past the
     // lost index.
@@ -199,11 +190,8 @@ fn sole_voter_does_not_repeat_node_reboots_after_its_data_is_rolled_back() -> Re
     }
     machines.iter_mut().try_for_each(Machine::run_with_saved_config)?;
     wait_nodes(&server, 3, |node| node["connected"] == true)?;
-    wait_for_output(
-        &server,
-        &["status"],
-        &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"],
-    )?;
+    server
+        .wait_for_output(&["status"], &["Muster has paused prod (RolledBack)", "the fleet's data was rolled back"])?;
 
     let resumed = server.json(&["cluster", "resume"])?;
     ensure!(
@@ -228,8 +216,8 @@ fn restored_fleet_adopts_a_cluster_created_after_the_backup_instead_of_reinitial
     start(&mut server)?;
 
     let second = boot(&server, "cp2")?;
-    wait_for_output(&server, &["describe", "node", "cp2"], &["its cluster may already exist"])?;
-    wait_for_output(&server, &["status"], &["Muster has paused prod (MayExist)", "muster node adopt"])?;
+    server.wait_for_output(&["describe", "node", "cp2"], &["its cluster may already exist"])?;
+    server.wait_for_output(&["status"], &["Muster has paused prod (MayExist)", "muster node adopt"])?;
     let waiting = wait_nodes(&server, 1, |node| node["phase"] == "PendingApproval")?;
     let refused = server.muster(&["cluster", "resume"])?;
     ensure!(refused.code != 0 && refused.stderr.contains("may already exist"), "{refused:?}");
@@ -241,7 +229,7 @@ fn restored_fleet_adopts_a_cluster_created_after_the_backup_instead_of_reinitial
     wait_nodes(&server, 2, |node| node["phase"] == "Ready")?;
     ensure!(!second.simulated_steps().iter().any(|step| step.contains("init")), "{:?}", second.simulated_steps());
 
-    wait_for_output(&server, &["status"], &["Muster has paused prod (Restored)"])?;
+    server.wait_for_output(&["status"], &["Muster has paused prod (Restored)"])?;
     apply(&server, "")?;
-    wait_for_output(&server, &["status"], &["No problems"])
+    server.wait_for_output(&["status"], &["No problems"]).map(drop)
 }

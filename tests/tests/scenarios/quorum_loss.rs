@@ -2,7 +2,7 @@
 //! as the only voter.
 
 use anyhow::Result;
-use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, Output, Server, eventually};
+use muster_tests::{ClusterFile, Fleet, LONG_TIMEOUT, MEDIUM_TIMEOUT, Machine, eventually};
 
 /// Starts 3 servers, joins a machine, then kills 2 of the servers.
 fn survivor_of_three() -> Result<(Fleet, Machine)> {
@@ -16,12 +16,6 @@ fn survivor_of_three() -> Result<(Fleet, Machine)> {
         fleet.servers[lost].kill()?;
     }
     Ok((fleet, machine))
-}
-
-/// Runs a `muster storage` subcommand on the server's data directory.
-fn storage(server: &Server, args: &[&str]) -> Result<Output> {
-    let settings = server.home().join("server.toml").display().to_string();
-    server.muster(&[&["storage"], args, &["--config", &settings]].concat())
 }
 
 #[test]
@@ -39,21 +33,21 @@ fn only_surviving_server_can_be_forced_to_continue_alone_after_quorum_is_lost() 
             other => Err(format!("{other:?}")),
         }
     })?;
-    let runs = storage(&fleet.servers[0], &["backup", &file, "--key-file", &key])?;
+    let runs = fleet.servers[0].storage(&["backup", &file, "--key-file", &key])?;
     assert!(runs.code == 1 && runs.stderr.contains("in use"), "{runs:?}");
 
     fleet.servers[0].kill()?;
-    let saved = storage(&fleet.servers[0], &["backup", &file, "--key-file", &key])?;
+    let saved = fleet.servers[0].storage(&["backup", &file, "--key-file", &key])?;
     assert_eq!(saved.code, 0, "{saved:?}");
     let verified = fleet.run_ok(&["backup", "verify", &file, "--key-file", &key])?;
     assert!(verified.contains("and decrypted: 1 clusters, 1 nodes"), "{verified}");
 
-    let output = storage(&fleet.servers[0], &["force-new-cluster"])?;
+    let output = fleet.servers[0].storage(&["force-new-cluster"])?;
     assert_eq!(output.code, 2, "{output:?}");
     for words in ["server 2 at", "server 3 at", "are lost", "nothing was changed", "force-new-cluster --yes"] {
         assert!(output.stderr.contains(words), "{words}: {}", output.stderr);
     }
-    assert_eq!(storage(&fleet.servers[0], &["force-new-cluster", "--yes"])?.code, 0);
+    assert_eq!(fleet.servers[0].storage(&["force-new-cluster", "--yes"])?.code, 0);
     fleet.servers[0].start()?;
     fleet.servers[0].wait_ready()?;
     let again = fleet.list()?;

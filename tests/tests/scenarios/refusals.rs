@@ -26,11 +26,6 @@ fn two_clusters() -> Result<(Server, EnrolmentEndpoint)> {
     Ok((server, endpoint))
 }
 
-fn token(server: &Server, args: &[&str]) -> Result<String> {
-    let created = server.json(&[&["token", "create"], args].concat())?;
-    created["token"].as_str().map(str::to_owned).context("no token was printed")
-}
-
 /// Returns the ID of a token, which is its public part.
 fn id_of(token: &str) -> &str {
     token.split('-').nth(1).unwrap_or_default()
@@ -80,7 +75,7 @@ fn wait_phase(server: &Server, fingerprint: &str, phase: &str) -> Result<Value> 
 #[ignore = "e2e: slow"]
 fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
-    let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
+    let prod = |args: &[&str]| server.token(&[args, &["--cluster", "prod"]].concat());
 
     let spent = prod(&["--pool", "worker"])?;
     let mut first = server.machine("first")?;
@@ -118,7 +113,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
     let unknown = format!("mst-abcdefgh-{}", "0".repeat(32));
     refused(&mut server.machine("guess")?, &endpoint, &unknown, &[], &["is not known", "muster token create"])?;
 
-    let elsewhere = token(&server, &["--cluster", "other", "--node", "worker-9"])?;
+    let elsewhere = server.token(&["--cluster", "other", "--node", "worker-9"])?;
     let words = ["is bound to node worker-9", "requests \"worker-1\""];
     refused(&mut server.machine("lost")?, &endpoint, &elsewhere, &["--node", "worker-1"], &words)?;
     let worker = prod(&["--pool", "worker"])?;
@@ -150,7 +145,7 @@ fn invalid_or_mismatched_tokens_are_rejected_with_reason() -> Result<()> {
 #[ignore = "e2e: slow"]
 fn ca_pin_mismatch_leaves_the_token_unused_and_reports_the_expected_and_actual_pins() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
-    let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
+    let token = server.token(&["--cluster", "prod", "--pool", "worker"])?;
     let wrong = EnrolmentEndpoint { pin: format!("sha256:{}", "ab".repeat(32)), ..endpoint.clone() };
     let mut machine = server.machine("deceived")?;
     machine.run(&wrong, Some(&token), &["--once", "--connect-timeout", "2"])?;
@@ -176,7 +171,7 @@ fn ca_pin_mismatch_leaves_the_token_unused_and_reports_the_expected_and_actual_p
 #[ignore = "e2e: slow"]
 fn machine_with_duplicate_hardware_ids_stays_pending_until_approved_as_a_replacement() -> Result<()> {
     let (server, endpoint) = two_clusters()?;
-    let prod = |args: &[&str]| token(&server, &[args, &["--cluster", "prod"]].concat());
+    let prod = |args: &[&str]| server.token(&[args, &["--cluster", "prod"]].concat());
     let mut first = server.machine("first")?;
     first.run(&endpoint, Some(&prod(&["--node", "worker-1"])?), &[])?;
     let first_key = first.wait_for_fingerprint()?;
@@ -227,7 +222,7 @@ fn denied_machine_cannot_enrol_and_approval_with_a_wrong_fingerprint_fails() -> 
     let last = denied.log().lines().last().unwrap_or_default().to_owned();
     assert!(last.contains("a user denied this machine: not one of ours"), "{last}");
     // The denial persists, even with a valid token.
-    let token = token(&server, &["--cluster", "prod", "--pool", "worker"])?;
+    let token = server.token(&["--cluster", "prod", "--pool", "worker"])?;
     refused(&mut denied, &endpoint, &token, &[], &["a user denied this machine"])?;
     assert!(!denied.state_dir().join("identity.json").exists());
 

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::{Fleet, LONG_TIMEOUT, eventually};
 
-use crate::maintenance::{form_cluster, wait_for_output};
+use crate::maintenance::form_cluster;
 
 fn names(fleet: &Fleet, command: &[&str]) -> Result<Vec<String>> {
     let list = fleet.json(command)?;
@@ -29,7 +29,7 @@ fn removal_survives_a_leader_change_and_a_dead_control_plane_is_replaced() -> Re
 
     machines[0].report_fault(&fleet.servers[0], "Blocks=w1")?;
     fleet.run_ok(&["node", "remove", "w1", "--yes", "--no-wait"])?;
-    wait_for_output(&fleet, &["get", "nodes"], &["db-0 may not be evicted now"])?;
+    fleet.wait_for_output(&["get", "nodes"], &["db-0 may not be evicted now"])?;
     let leader = fleet.leader()?;
     fleet.servers[leader].kill()?;
     machines[0].set_fault("")?;
@@ -41,13 +41,13 @@ fn removal_survives_a_leader_change_and_a_dead_control_plane_is_replaced() -> Re
     ensure!(names(&fleet, &["get", "nodes"])? == ["cp1", "cp2", "cp3"]);
 
     machines[2].kill()?;
-    wait_for_output(&fleet, &["get", "nodes"], &["Disconnected"])?;
+    fleet.wait_for_output(&["get", "nodes"], &["Disconnected"])?;
     let with = waiting["id"].as_str().context("no ID")?;
     let replace = ["node", "replace", "cp3", "--with", with, "--name", "cp4", "--yes", "--powered-off"];
     let refused = fleet.muster(&replace[..replace.len() - 1])?;
     ensure!(refused.code == 4 && refused.stderr.contains("--powered-off"), "{refused:?}");
     ensure!(fleet.run_ok(&replace)?.contains("joined"));
-    wait_for_output(&fleet, &["etcd", "list", "prod"], &["cp4"])?;
+    fleet.wait_for_output(&["etcd", "list", "prod"], &["cp4"])?;
     ensure!(names(&fleet, &["get", "nodes"])? == ["cp1", "cp2", "cp4"]);
 
     fleet.run_ok(&["node", "remove", "cp1", "cp2", "--yes"])?;

@@ -12,14 +12,9 @@ fn server() -> Result<Server> {
     Ok(server)
 }
 
-fn token(server: &Server) -> Result<String> {
-    let created = server.json(&["token", "create", "--pool", "worker"])?;
-    created["token"].as_str().map(str::to_owned).context("no token was printed")
-}
-
 async fn worker(server: &Server) -> Result<(Applicant, Certified)> {
     let machine = Applicant::new("a-worker")?;
-    let node = machine.admitted(server, &token(server)?).await?;
+    let node = machine.admitted(server, &server.token(&["--pool", "worker"])?).await?;
     Attached::open(server, &node, &machine).await?.instruction().await?;
     Ok((machine, node))
 }

@@ -14,7 +14,6 @@ mod waiting;
 use clap::Parser as _;
 use muster_cluster::Facts;
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
-use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{Cluster, Node, Status};
 use muster_proto::enrolment::v1::Phase;
 
@@ -23,7 +22,7 @@ use super::{call, validate_args};
 use crate::args::Cli;
 use crate::client::Session;
 use crate::client::testing::{Fake, World, mk_session};
-use crate::console::testing::{Written, mk_console, mk_terminal, noon};
+use crate::console::testing::{Written, ago, mk_console, mk_terminal, noon};
 use crate::exit::{Exit, Failure};
 
 /// The outcome and captured output of a command.
@@ -89,10 +88,6 @@ async fn run_until(line: &str, world: World, enough: impl Fn(&Written) -> bool) 
     (written.out(), fake)
 }
 
-fn at(seconds_ago: i64) -> Option<At> {
-    Some(At { seconds: noon().as_second() - seconds_ago, nanos: 0 })
-}
-
 fn mk_status() -> Status {
     Status {
         fleet: "f1".into(),
@@ -113,7 +108,7 @@ fn mk_spec(name: &str) -> ClusterSpec {
 }
 
 fn mk_cluster(name: &str) -> Cluster {
-    Cluster { id: format!("c-{name}"), spec: Some((&mk_spec(name)).into()), created: at(60), ..Cluster::default() }
+    Cluster { id: format!("c-{name}"), spec: Some((&mk_spec(name)).into()), created: ago(60), ..Cluster::default() }
 }
 
 fn mk_node(id: &str, name: &str, phase: &str) -> Node {
@@ -122,7 +117,7 @@ fn mk_node(id: &str, name: &str, phase: &str) -> Node {
         name: name.into(),
         role: "worker".into(),
         phase: Phase::from_str_name(phase).unwrap().into(),
-        created: at(60),
+        created: ago(60),
         attempt: 1,
         connected: true,
         key_fingerprint: format!("sha256:{}", "ab".repeat(32)),

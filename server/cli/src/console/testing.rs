@@ -40,6 +40,11 @@ pub(crate) fn noon() -> Timestamp {
     Timestamp::from_second(1_795_348_800).unwrap()
 }
 
+/// Returns the time `seconds_ago` before [`noon`], as a protobuf field.
+pub(crate) fn ago(seconds_ago: i64) -> Option<muster_proto::Timestamp> {
+    Some(muster_proto::Timestamp { seconds: noon().as_second() - seconds_ago, nanos: 0 })
+}
+
 /// Creates a non-interactive console with its clock fixed at [`noon`].
 pub(crate) fn mk_console(format: Format) -> (Console, Written) {
     let written = Written::default();

@@ -2,20 +2,15 @@
 
 use jiff::Timestamp;
 use muster_cluster::{Admission, ClusterSpec, Discovery, Kubernetes, Pool, Role};
-use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{
     CertificateExpiry, Cluster, ClusterLock, Event, PhaseCount, Status, Token, event, token,
 };
 use muster_proto::enrolment::v1::Phase;
 
 use super::*;
-use crate::console::testing::noon;
+use crate::console::testing::{ago, noon};
 use crate::exit::Exit;
 use muster_proto::admin::v1;
-
-fn at(seconds_ago: i64) -> Option<At> {
-    Some(At { seconds: noon().as_second() - seconds_ago, nanos: 0 })
-}
 
 fn now() -> Timestamp {
     noon()
@@ -43,7 +38,7 @@ fn mk_cluster() -> Cluster {
         revision: 4,
         origin: "created".into(),
         ca_pins: vec!["sha256:aa".into()],
-        created: at(7200),
+        created: ago(7200),
         control_planes_ready: 2,
         control_planes_desired: 3,
         workers_ready: 5,
@@ -122,7 +117,7 @@ fn token_table_shows_the_remaining_lifetime_of_each_token() {
         cluster: "prod".into(),
         pool: "w".into(),
         node_name: "n1".into(),
-        expires: at(-7200),
+        expires: ago(-7200),
         uses_left: 1,
         uses: 1,
         state: token::State::Live.into(),
@@ -131,7 +126,7 @@ fn token_table_shows_the_remaining_lifetime_of_each_token() {
     };
     let spent = Token {
         id: "ffff0000".into(),
-        expires: at(1),
+        expires: ago(1),
         state: token::State::Expired.into(),
         kind: "bootstrap".into(),
         ..Token::default()
@@ -153,7 +148,7 @@ fn lock_table_shows_the_holder_and_the_number_of_waiting_nodes() {
         kind: "etcd-join".into(),
         holder: "7f3c".into(),
         holder_name: "cp2".into(),
-        since: at(45),
+        since: ago(45),
         waiting: vec!["cp3".into()],
         grants: 1,
     };
@@ -170,7 +165,7 @@ fn lock_table_shows_the_holder_and_the_number_of_waiting_nodes() {
 fn event_table_shows_the_node_id_if_the_node_has_no_name() {
     let event = |name: &str| Event {
         sequence: 7,
-        at: at(90),
+        at: ago(90),
         r#type: v1::event::Type::Normal.into(),
         reason: event::Reason::LockGranted.into(),
         message: "cp2 may join etcd".into(),
@@ -196,11 +191,11 @@ fn mk_status() -> Status {
         raft_term: 3,
         applied_index: 40,
         root_pin: "sha256:aa".into(),
-        server_time: at(-30),
+        server_time: ago(-30),
         nodes: vec![PhaseCount { role: "worker".into(), phase: Phase::Ready.into(), count: 8, disconnected: false }],
         connected_agents: 8,
         tokens_live: 2,
-        certificates: vec![CertificateExpiry { name: "root".into(), not_after: at(-86_400 * 30) }],
+        certificates: vec![CertificateExpiry { name: "root".into(), not_after: ago(-86_400 * 30) }],
         enrolment_urls: vec!["https://192.0.2.1:9443".into()],
         ..Status::default()
     }

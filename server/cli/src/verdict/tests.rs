@@ -1,7 +1,6 @@
 //! Tests of health evaluation on synthetic fleets.
 
 use muster_cluster::{Facts, condition::ClusterCondition};
-use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{
     Condition, ManifestsStatus, condition::Status as ConditionStatus, manifests_status::State as Manifests,
 };
@@ -12,7 +11,7 @@ use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray as _;
 
 use super::*;
-use crate::console::testing::noon;
+use crate::console::testing::{ago, noon};
 
 mod conditions;
 mod maintenance;
@@ -40,10 +39,6 @@ pub(crate) fn mk_conditions(given: &[Condition]) -> Vec<Condition> {
         crate::show::find_condition(given, kind).cloned().or((!is_optional).then_some(healthy))
     };
     ClusterCondition::VARIANTS.iter().filter_map(one).collect()
-}
-
-fn ago(seconds: i64) -> Option<At> {
-    Some(At { seconds: noon().as_second() - seconds, nanos: 0 })
 }
 
 fn mk_status() -> Status {

@@ -184,4 +184,4 @@ pub enum RequestError {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::{
     fake_api_server::{FakeApiServer, Fault, NODES, REQUESTS, SECRETS},
     fixture::{World, csr, node, pkcs10, request, until},
+    join_commands::until_verdict,
     start,
 };
 use crate::join::instruction;
@@ -27,14 +28,6 @@ fn endless_pkcs10(common_name: &str) -> String {
 
 fn verdict(fake_api: &FakeApiServer, name: &str) -> Option<Value> {
     Some(fake_api.get(REQUESTS, name)?["status"]["conditions"][0]["type"].clone())
-}
-
-async fn until_verdict(fake_api: &FakeApiServer, name: &str, expected: &str) {
-    until(name, async || match verdict(fake_api, name) {
-        Some(seen) if seen == expected => Ok(()),
-        seen => Err(seen),
-    })
-    .await;
 }
 
 #[tokio::test]

@@ -23,8 +23,8 @@ fn mk_observed(problem: &str) -> World {
         mk_member("8e9e22", "cp2", "voter", false),
         mk_member("f1", "", "learner", false),
     ];
-    let problem_since = if problem.is_empty() { None } else { at(30) };
-    let etcd = Some(Etcd { members, since: at(60), problem: problem.into(), problem_since });
+    let problem_since = if problem.is_empty() { None } else { ago(30) };
+    let etcd = Some(Etcd { members, since: ago(60), problem: problem.into(), problem_since });
     let cluster = Cluster { etcd, ..mk_cluster("prod") };
     World { clusters: vec![cluster], ..World::default() }
 }

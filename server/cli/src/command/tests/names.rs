@@ -88,10 +88,10 @@ async fn command_on_several_nodes_changes_none_of_them_if_one_is_not_found() {
 async fn since_option_accepts_dates_times_and_durations() {
     for since in ["2026-11-22T11:00", "2026-11-22T12:00:00+01:00", "1h"] {
         let result = run(&format!("events --since {since}"), mk_world()).await;
-        assert_eq!(result.fake.world().event_requests[0].since, at(3600), "{since}");
+        assert_eq!(result.fake.world().event_requests[0].since, ago(3600), "{since}");
     }
     let result = run("events --since 2026-11-22", mk_world()).await;
-    assert_eq!(result.fake.world().event_requests[0].since, at(12 * 3600));
+    assert_eq!(result.fake.world().event_requests[0].since, ago(12 * 3600));
 }
 
 #[tokio::test]

@@ -233,7 +233,7 @@ async fn node_list_shows_the_message_of_a_pending_machine_only_if_it_resembles_a
 async fn node_description_ends_with_its_events_and_a_suggested_next_step() {
     let mut world = mk_world();
     world.nodes[2].next = "muster node approve aa01".into();
-    world.events = vec![Event { reason: Reason::NodeApproved.into(), at: at(5), ..Event::default() }];
+    world.events = vec![Event { reason: Reason::NodeApproved.into(), at: ago(5), ..Event::default() }];
     let result = run("describe node aa01", world).await;
     assert!(result.out.contains("Key fingerprint:  sha256:abab"), "{}", result.out);
     let end: Vec<&str> = result.out.lines().rev().take(3).collect();
@@ -272,7 +272,7 @@ async fn events_are_filtered_by_node_and_time() {
     let result = run("events --node n1 --since 1h -o name", world).await;
     assert_eq!(result.out, "event/4\n");
     let request = result.fake.world().event_requests[0].clone();
-    assert_eq!((request.node.as_str(), request.since), ("7f3c", at(3600)));
+    assert_eq!((request.node.as_str(), request.since), ("7f3c", ago(3600)));
 }
 
 #[tokio::test]
@@ -284,7 +284,7 @@ async fn event_is_still_printed_if_the_client_does_not_know_its_reason_code() {
 
 #[tokio::test]
 async fn event_watch_streams_events() {
-    let event = |sequence| Event { sequence, at: at(1), r#type: Type::Normal.into(), ..Event::default() };
+    let event = |sequence| Event { sequence, at: ago(1), r#type: Type::Normal.into(), ..Event::default() };
     let world = World { events: vec![event(1), event(2)], ..mk_world() };
     let (out, _) = run_until("events -w", world, |written| written.out().lines().count() == 3).await;
     assert!(out.starts_with("AGE "), "{out}");
@@ -292,7 +292,7 @@ async fn event_watch_streams_events() {
 
 #[tokio::test]
 async fn logs_escape_terminal_control_sequences() {
-    let line = LogLine { at: at(0), step: "join".into(), text: "[preflight] \u{1b}]0;x\u{7} ok".into() };
+    let line = LogLine { at: ago(0), step: "join".into(), text: "[preflight] \u{1b}]0;x\u{7} ok".into() };
     let world = || World { logs: vec![line.clone()], ..mk_world() };
     let result = run("logs node/n1", world()).await;
     assert_eq!((result.outcome, result.out.as_str()), (Ok(Exit::Done), "[preflight] \\u{1b}]0;x\\u{7} ok\n"));

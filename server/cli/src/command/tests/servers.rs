@@ -13,7 +13,7 @@ fn mk_server(id: u64, state: &str, role: &str) -> Server {
         wanted: role.into(),
         version: "0.2.0".into(),
         key_fingerprint: format!("sha256:{}", "ab".repeat(32)),
-        seen: at(60),
+        seen: ago(60),
         ..Server::default()
     }
 }

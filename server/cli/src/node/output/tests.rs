@@ -1,18 +1,13 @@
 //! Tests of node tables and descriptions.
 
 use muster_cluster::facts::Dropped;
-use muster_proto::Timestamp as At;
 use muster_proto::admin::v1::{
     Disconnection, Event, LastFailure, PhaseTime, disconnection::Cause as DisconnectCause, event,
 };
 
 use super::*;
-use crate::console::testing::noon;
+use crate::console::testing::{ago, noon};
 use crate::show::add_recent_events;
-
-fn at(seconds_ago: i64) -> Option<At> {
-    Some(At { seconds: noon().as_second() - seconds_ago, nanos: 0 })
-}
 
 fn mk_facts() -> Facts {
     Facts {
@@ -34,7 +29,7 @@ fn mk_node() -> Node {
         pool: "worker".into(),
         role: "worker".into(),
         phase: Phase::Ready.into(),
-        phase_since: at(300),
+        phase_since: ago(300),
         assurance: "Bound".into(),
         key_fingerprint: "sha256:abab".into(),
         facts_revision: 2,
@@ -42,17 +37,17 @@ fn mk_node() -> Node {
         connected: true,
         simulated: true,
         attempt: 1,
-        created: at(600),
-        last_seen: at(1),
+        created: ago(600),
+        last_seen: ago(1),
         agent_version: "0.1.0".into(),
-        certificate_not_after: at(-86_400),
+        certificate_not_after: ago(-86_400),
         generation: 1,
         ..Node::default()
     }
 }
 
 fn mk_waiting() -> Node {
-    Node { id: "aa01".into(), phase: Phase::PendingApproval.into(), created: at(5), ..Node::default() }
+    Node { id: "aa01".into(), phase: Phase::PendingApproval.into(), created: ago(5), ..Node::default() }
 }
 
 #[test]
@@ -67,7 +62,7 @@ fn node_table_shows_the_id_of_a_node_that_has_no_name() {
 
 #[test]
 fn table_marks_disconnected_nodes() {
-    let disconnected = Disconnection { how: DisconnectCause::Silent.into(), since: at(300 * 86_400) };
+    let disconnected = Disconnection { how: DisconnectCause::Silent.into(), since: ago(300 * 86_400) };
     let table = node_table(&[Node { connected: false, disconnected: Some(disconnected), ..mk_node() }], false, noon())
         .render(true);
     assert!(
@@ -120,7 +115,7 @@ fn description_has_all_sections_and_ends_with_events() {
     node.steps = vec![StepStatus {
         id: "join".into(),
         state: muster_proto::admin::v1::step_status::State::Running.into(),
-        started: at(70),
+        started: ago(70),
         elapsed_ms: 65_000,
         ..StepStatus::default()
     }];
@@ -130,8 +125,8 @@ fn description_has_all_sections_and_ends_with_events() {
         message: "the token\u{7} is gone".into(),
         rule: "RetryWithFreshCredentials".into(),
         failures: 2,
-        at: at(30),
-        retry_at: at(-30),
+        at: ago(30),
+        retry_at: ago(-30),
     });
     let ms = |ago: i64| u64::try_from((noon().as_second() - ago) * 1000).unwrap();
     node.timeline = vec![
@@ -139,7 +134,7 @@ fn description_has_all_sections_and_ends_with_events() {
         PhaseTime { phase: Phase::Joining.into(), entered_unix_ms: ms(360), left_unix_ms: 0 },
     ];
     let event = Event {
-        at: at(30),
+        at: ago(30),
         r#type: event::Type::Warning.into(),
         reason: event::Reason::StepFailed.into(),
         node_name: "n1".into(),

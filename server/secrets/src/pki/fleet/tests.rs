@@ -1,12 +1,13 @@
 use std::time::Duration;
 
 use muster_trust::{Anchor, Peer, Pin, ServerVerifier, VerifyError, successor};
-use rcgen::{CertificateParams, DistinguishedName, DnType, SanType};
+use rcgen::{CertificateParams, DnType};
 use rustls_pki_types::UnixTime;
 
 use super::*;
 use crate::pki::issue::{LeafParams, NODE_LIFETIME_MS, SERVER_LIFETIME_MS};
-use crate::pki::request::{CertificateRequest, RequestError};
+use crate::pki::request::RequestError;
+use crate::pki::request::tests::{mk_plain, mk_request, uri};
 
 const FLEET: &str = "4f1c9c5e-0b1c-4a57-9a0e-6a1f2f0d3b7c";
 const NOW_MS: u64 = 1_800_000_000_999;
@@ -18,22 +19,6 @@ fn at(ms: u64) -> UnixTime {
 
 fn mk_fleet() -> FleetPki {
     FleetPki::generate(FLEET, NOW_MS).unwrap().pki
-}
-
-/// Returns CSR parameters without a subject or extensions.
-fn mk_plain() -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name = DistinguishedName::new();
-    params
-}
-
-fn mk_request(params: &CertificateParams) -> Result<CertificateRequest, RequestError> {
-    let key = KeyPair::generate().unwrap();
-    CertificateRequest::parse(params.serialize_request(&key).unwrap().der())
-}
-
-fn uri(text: &str) -> SanType {
-    SanType::URI(text.try_into().unwrap())
 }
 
 #[test]

@@ -8,18 +8,18 @@ use super::*;
 const NODE: &str = "node-7";
 
 /// Returns CSR parameters without a subject or extensions.
-fn mk_plain() -> CertificateParams {
+pub(crate) fn mk_plain() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params
 }
 
-fn mk_request(params: &CertificateParams) -> Result<CertificateRequest, RequestError> {
+pub(crate) fn mk_request(params: &CertificateParams) -> Result<CertificateRequest, RequestError> {
     let key = KeyPair::generate().unwrap();
     CertificateRequest::parse(params.serialize_request(&key).unwrap().der())
 }
 
-fn uri(text: &str) -> SanType {
+pub(crate) fn uri(text: &str) -> SanType {
     SanType::URI(text.try_into().unwrap())
 }
 
