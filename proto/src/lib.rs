@@ -36,12 +36,14 @@ mod etcd_report;
 mod job_input;
 mod json;
 mod redacted;
+mod service;
 mod timestamp;
 pub mod tunnel;
 
 pub use admin_client::AdminClient;
 pub use job_input::convert;
 pub use json::{FactsJson, Json, PreflightJson, Struct};
+pub use service::RpcFuture;
 
 /// The enrolment API, with which a new machine authenticates and obtains a certificate.
 pub mod enrolment {

@@ -5,7 +5,7 @@ mod server;
 pub(crate) mod tokens;
 mod unapproved_limits;
 
-use std::{ops::RangeInclusive, pin::Pin, sync::Arc, time::Duration};
+use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -22,12 +22,13 @@ use tokio::{
     sync::mpsc,
     time::{Instant, timeout, timeout_at},
 };
-use tokio_stream::{Stream, wrappers::ReceiverStream};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use self::unapproved_limits::UnapprovedLimits;
 use super::signing;
 use super::{machine, wire};
+use crate::api::admin::stream::ResponseStream;
 use crate::api::caller;
 use crate::{
     context::Server,
@@ -64,40 +65,45 @@ impl Enrolment {
 
 type EnrolSender = mpsc::Sender<Result<EnrolResponse, Status>>;
 
-#[tonic::async_trait]
-impl EnrolmentService for Enrolment {
-    type EnrolStream = Pin<Box<dyn Stream<Item = Result<EnrolResponse, Status>> + Send>>;
+muster_proto::impl_service!(
+    /// Calls from machines and servers without a certificate.
+    impl EnrolmentService for Enrolment {
+        type EnrolStream = ResponseStream<EnrolResponse>;
+        type JoinServerStream = ResponseStream<JoinServerResponse>;
 
-    async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> Result<Response<Self::EnrolStream>, Status> {
-        let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
-        let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
-        let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
-        tokio::spawn(async move {
-            let issued = run_enrolment(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
-            send_final_response(issued.map(ResponseMessage::Issued).map(answer), &from, responses, |refused| {
-                answer(ResponseMessage::Refused(refused))
-            })
-            .await;
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+        async fn enrol(
+            &self,
+            request: Request<Streaming<EnrolRequest>>,
+        ) -> Result<Response<ResponseStream<EnrolResponse>>, Status> {
+            let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
+            let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+            let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
+            tokio::spawn(async move {
+                let issued = run_enrolment(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
+                send_final_response(issued.map(ResponseMessage::Issued).map(answer), &from, responses, |refused| {
+                    answer(ResponseMessage::Refused(refused))
+                })
+                .await;
+            });
+            Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+        }
+
+        async fn join_server(
+            &self,
+            request: Request<Streaming<EnrolRequest>>,
+        ) -> Result<Response<ResponseStream<JoinServerResponse>>, Status> {
+            let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
+            let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
+            let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
+            tokio::spawn(async move {
+                let admitted =
+                    server::run_join(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
+                send_final_response(admitted, &from, responses, server::refusal).await;
+            });
+            Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+        }
     }
-
-    type JoinServerStream = Pin<Box<dyn Stream<Item = Result<JoinServerResponse, Status>> + Send>>;
-
-    async fn join_server(
-        &self,
-        request: Request<Streaming<EnrolRequest>>,
-    ) -> Result<Response<Self::JoinServerStream>, Status> {
-        let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
-        let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
-        let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
-        tokio::spawn(async move {
-            let admitted = server::run_join(&server, &unapproved_limits, &from, request.into_inner(), &responses).await;
-            send_final_response(admitted, &from, responses, server::refusal).await;
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
-    }
-}
+);
 
 /// Increments the authentication failure metric if an enrolment was rejected for a bad token, a bad
 /// signed request or a quarantined node. Ignores other reasons.

@@ -3,7 +3,7 @@
 mod instruction;
 mod stream;
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use muster_proto::join::v1::{
@@ -17,10 +17,11 @@ use tokio::{
     sync::{mpsc, oneshot},
     time::timeout,
 };
-use tokio_stream::{Stream, wrappers::ReceiverStream};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::kubelet_certificate::{self, KubeletCertificateParams};
+use crate::api::admin::stream::ResponseStream;
 use crate::api::{
     caller,
     listener::{Connection, LastActivity},
@@ -65,104 +66,111 @@ impl Join {
     }
 }
 
-#[tonic::async_trait]
-impl JoinService for Join {
-    type AttachStream = Pin<Box<dyn Stream<Item = Result<ServerMessage, Status>> + Send>>;
+muster_proto::impl_service!(
+    /// Calls from enrolled nodes.
+    impl JoinService for Join {
+        type AttachStream = ResponseStream<ServerMessage>;
+        type TunnelStream = ResponseStream<TunnelFrame>;
+        type GetSnapshotStream = ResponseStream<SnapshotPart>;
+        type GetArtifactFileStream = ResponseStream<ArtifactChunk>;
 
-    type TunnelStream = Pin<Box<dyn Stream<Item = Result<TunnelFrame, Status>> + Send>>;
-
-    type GetSnapshotStream = Pin<Box<dyn Stream<Item = Result<SnapshotPart, Status>> + Send>>;
-
-    type GetArtifactFileStream = Pin<Box<dyn Stream<Item = Result<ArtifactChunk, Status>> + Send>>;
-
-    async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
-        let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
-        let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
-        let is_allowed = move |state: &State| {
-            state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
-        };
-        if !server.store.read(&is_allowed) {
-            return Err(Status::failed_precondition(
-                "only a joined control plane that is not locked may forward connections to its cluster",
-            ));
-        }
-        let revoked = async move {
-            let allowed = async { while server.store.read(&is_allowed) && watch.changed().await.is_ok() {} };
-            server.stopping.run_until_cancelled(allowed).await;
-        };
-        let (revoked, (sender, frames)) = (futures_util::FutureExt::shared(revoked), tunnel::channel());
-        self.server.sessions.offer_tunnel(&id, Tunnel::new(sender, request.into_inner().take_until(revoked.clone())));
-        Ok(Response::new(Box::pin(frames.map(Ok).take_until(revoked))))
-    }
-
-    async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
-        let node = self.writer(&request)?;
-        let last_activity =
-            request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.last_activity.clone());
-        let mut from_agent = request.into_inner();
-        let first = tokio::select! {
-            () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
-            first = timeout(HELLO_TIMEOUT, from_agent.message()) => {
-                first.map_err(|_| Status::deadline_exceeded("timed out waiting for the agent's Hello message"))??
+        async fn tunnel(
+            &self,
+            request: Request<Streaming<TunnelFrame>>,
+        ) -> Result<Response<ResponseStream<TunnelFrame>>, Status> {
+            let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
+            let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
+            let is_allowed = move |state: &State| {
+                state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
+            };
+            if !server.store.read(&is_allowed) {
+                return Err(Status::failed_precondition(
+                    "only a joined control plane that is not locked may forward connections to its cluster",
+                ));
             }
-        };
-        let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
-            return Err(Status::invalid_argument("the agent's first message must be Hello"));
-        };
-        let (out, queued) = mpsc::channel(SEND_QUEUE_CAPACITY);
-        let session = self.server.sessions.open(&node.id);
-        let (server, instance) = (self.server.clone(), hello.instance);
-        let line = stream::NodeStream { server, node, session, out, instance, last_activity, sent_index: 0.into() };
-        let (attached_tx, attached_rx) = oneshot::channel();
-        // Run in a separate task, because this future is cancelled when the client disconnects.
-        // Once a connection is recorded, its end must be recorded too.
-        tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
-        attached_rx.await.map_err(|_| Status::internal("the server failed to record the agent's connection"))??;
-        Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
-    }
+            let revoked = async move {
+                let allowed = async { while server.store.read(&is_allowed) && watch.changed().await.is_ok() {} };
+                server.stopping.run_until_cancelled(allowed).await;
+            };
+            let (revoked, (sender, frames)) = (futures_util::FutureExt::shared(revoked), tunnel::channel());
+            self.server
+                .sessions
+                .offer_tunnel(&id, Tunnel::new(sender, request.into_inner().take_until(revoked.clone())));
+            Ok(Response::new(Box::pin(frames.map(Ok).take_until(revoked))))
+        }
 
-    async fn put_snapshot(&self, request: Request<SnapshotChunk>) -> Result<Response<PutSnapshotResponse>, Status> {
-        let piece = etcd_backup::wire::parse_piece(self.caller(&request)?, request.into_inner());
-        etcd_backup::receive(&self.server, piece).await.map_err(status::signing_status)?;
-        Ok(Response::new(PutSnapshotResponse {}))
-    }
+        async fn attach(
+            &self,
+            request: Request<Streaming<AgentMessage>>,
+        ) -> Result<Response<ResponseStream<ServerMessage>>, Status> {
+            let node = self.writer(&request)?;
+            let last_activity =
+                request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.last_activity.clone());
+            let mut from_agent = request.into_inner();
+            let first = tokio::select! {
+                () = self.server.stopping.cancelled() => return Err(Status::unavailable("the server is stopping")),
+                first = timeout(HELLO_TIMEOUT, from_agent.message()) => {
+                    first.map_err(|_| Status::deadline_exceeded("timed out waiting for the agent's Hello message"))??
+                }
+            };
+            let Some(AgentMessage { message: Some(FromAgent::Hello(hello)) }) = first else {
+                return Err(Status::invalid_argument("the agent's first message must be Hello"));
+            };
+            let (out, queued) = mpsc::channel(SEND_QUEUE_CAPACITY);
+            let session = self.server.sessions.open(&node.id);
+            let (server, instance) = (self.server.clone(), hello.instance);
+            let line = stream::NodeStream { server, node, session, out, instance, last_activity, sent_index: 0.into() };
+            let (attached_tx, attached_rx) = oneshot::channel();
+            // Run in a separate task, because this future is cancelled when the client disconnects.
+            // Once a connection is recorded, its end must be recorded too.
+            tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
+            attached_rx.await.map_err(|_| Status::internal("the server failed to record the agent's connection"))??;
+            Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
+        }
 
-    async fn get_snapshot(
-        &self,
-        request: Request<GetSnapshotRequest>,
-    ) -> Result<Response<Self::GetSnapshotStream>, Status> {
-        Ok(etcd_backup::api::download(&self.server, self.writer(&request)?))
-    }
+        async fn put_snapshot(&self, request: Request<SnapshotChunk>) -> Result<Response<PutSnapshotResponse>, Status> {
+            let piece = etcd_backup::wire::parse_piece(self.caller(&request)?, request.into_inner());
+            etcd_backup::receive(&self.server, piece).await.map_err(status::signing_status)?;
+            Ok(Response::new(PutSnapshotResponse {}))
+        }
 
-    async fn get_artifact_file(
-        &self,
-        request: Request<GetArtifactFileRequest>,
-    ) -> Result<Response<Self::GetArtifactFileStream>, Status> {
-        artifacts::api::download(&self.server, self.caller(&request)?, request.into_inner()).await
-    }
+        async fn get_snapshot(
+            &self,
+            request: Request<GetSnapshotRequest>,
+        ) -> Result<Response<ResponseStream<SnapshotPart>>, Status> {
+            Ok(etcd_backup::api::download(&self.server, self.writer(&request)?))
+        }
 
-    async fn issue_kubelet_certificate(
-        &self,
-        request: Request<IssueKubeletCertificateRequest>,
-    ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
-        let node = self.writer(&request)?;
-        let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
-        let params = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
-        let certificate = kubelet_certificate::issue(&self.server, params).await.map_err(status::signing_status)?;
-        Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
-    }
+        async fn get_artifact_file(
+            &self,
+            request: Request<GetArtifactFileRequest>,
+        ) -> Result<Response<ResponseStream<ArtifactChunk>>, Status> {
+            artifacts::api::download(&self.server, self.caller(&request)?, request.into_inner()).await
+        }
 
-    async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
-        let node = self.writer(&request)?;
-        let RenewRequest { csr_der, generation, device_key } = request.into_inner();
-        let device_key = device_key.map(enrolment::wire::device_key_proof);
-        let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), device_key });
-        let renewed = signing::certify(&self.server, node.id, renewal).await;
-        let (generation, certificate) = renewed.map_err(identity_status)?;
-        let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();
-        Ok(Response::new(RenewResponse { certificate_chain, generation }))
+        async fn issue_kubelet_certificate(
+            &self,
+            request: Request<IssueKubeletCertificateRequest>,
+        ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
+            let node = self.writer(&request)?;
+            let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
+            let params = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
+            let certificate = kubelet_certificate::issue(&self.server, params).await.map_err(status::signing_status)?;
+            Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
+        }
+
+        async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
+            let node = self.writer(&request)?;
+            let RenewRequest { csr_der, generation, device_key } = request.into_inner();
+            let device_key = device_key.map(enrolment::wire::device_key_proof);
+            let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), device_key });
+            let renewed = signing::certify(&self.server, node.id, renewal).await;
+            let (generation, certificate) = renewed.map_err(identity_status)?;
+            let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();
+            Ok(Response::new(RenewResponse { certificate_chain, generation }))
+        }
     }
-}
+);
 
 /// Converts a signing error to a status. A removed node gets `PERMISSION_DENIED`, which makes its
 /// agent enrol again.

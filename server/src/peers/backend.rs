@@ -2,6 +2,7 @@
 
 use std::io;
 
+use futures_util::future::BoxFuture;
 use muster_consensus::{MembershipError, ServerId};
 use muster_state::record::AuditRecord;
 use muster_state::version::Version;
@@ -75,7 +76,6 @@ pub enum SignError {
 
 /// The operations that the peer service delegates to the rest of this server. In each method,
 /// `from` is the calling member of the Raft group, authenticated by its certificate.
-#[async_trait::async_trait]
 pub trait Backend: Send + Sync + 'static {
     /// Looks up a server's membership status. Must be fast: it is called for each request from a
     /// peer.
@@ -91,12 +91,12 @@ pub trait Backend: Send + Sync + 'static {
     fn progress(&self) -> Result<Progress, Option<ServerId>>;
 
     /// Transfers leadership to the voter `to`, and returns once it is the leader.
-    async fn request_leader_transfer(&self, to: ServerId) -> Result<(), MembershipError>;
+    fn request_leader_transfer(&self, to: ServerId) -> BoxFuture<'_, Result<(), MembershipError>>;
 
     /// Returns a batch of audit records with sequence numbers above `after`, oldest first. The
     /// batch is empty if this server does not have them. Fails on an I/O error.
-    async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>>;
+    fn audit_records(&self, after: u64) -> BoxFuture<'_, io::Result<Vec<AuditRecord>>>;
 
     /// Serves a chunk of a stored file.
-    async fn read_file(&self, from: ServerId, request: FileRequest) -> Result<Bytes, SignError>;
+    fn read_file(&self, from: ServerId, request: FileRequest) -> BoxFuture<'_, Result<Bytes, SignError>>;
 }

@@ -77,46 +77,50 @@ pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl Peer
         .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-#[tonic::async_trait]
-impl<M: Machine> PeerService for PeerServer<M> {
-    type InvokeStreamStream = ResponseStream<InvokeResponse>;
+muster_proto::impl_service!(
+    /// Calls from other servers.
+    impl<M: Machine> PeerService for PeerServer<M> {
+        type InvokeStreamStream = ResponseStream<InvokeResponse>;
+        type TunnelStream = ResponseStream<TunnelFrame>;
 
-    type TunnelStream = ResponseStream<TunnelFrame>;
-
-    async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> Result<Response<Self::TunnelStream>, Status> {
-        let encoded = request.metadata().get_bin(TUNNEL_REQUEST).and_then(|value| value.to_bytes().ok());
-        let tunnel_request = encoded.and_then(|bytes| TunnelRequest::decode(bytes).ok()).unwrap_or_default();
-        let caller = request.extensions().get::<Caller>();
-        let member = self.member(self.sender(caller, tunnel_request.envelope.as_ref())?)?;
-        if !member.votes || !caller.is_some_and(|caller| caller.0.votes) {
-            return Err(Status::permission_denied("only a voter may use an agent's tunnel"));
+        async fn tunnel(
+            &self,
+            request: Request<Streaming<TunnelFrame>>,
+        ) -> Result<Response<ResponseStream<TunnelFrame>>, Status> {
+            let encoded = request.metadata().get_bin(TUNNEL_REQUEST).and_then(|value| value.to_bytes().ok());
+            let tunnel_request = encoded.and_then(|bytes| TunnelRequest::decode(bytes).ok()).unwrap_or_default();
+            let caller = request.extensions().get::<Caller>();
+            let member = self.member(self.sender(caller, tunnel_request.envelope.as_ref())?)?;
+            if !member.votes || !caller.is_some_and(|caller| caller.0.votes) {
+                return Err(Status::permission_denied("only a voter may use an agent's tunnel"));
+            }
+            let idle = self.sessions.claim_tunnel(&tunnel_request.node.as_str().into()).await;
+            let idle = idle.ok_or_else(|| Status::not_found("the node's agent has no unused tunnel to this server"))?;
+            let (sender, frames) = tunnel::channel();
+            tokio::spawn(
+                self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))),
+            );
+            Ok(Response::new(Box::pin(frames.map(Ok))))
         }
-        let idle = self.sessions.claim_tunnel(&tunnel_request.node.as_str().into()).await;
-        let idle = idle.ok_or_else(|| Status::not_found("the node's agent has no unused tunnel to this server"))?;
-        let (sender, frames) = tunnel::channel();
-        tokio::spawn(
-            self.stop.clone().run_until_cancelled_owned(idle.splice(Tunnel::new(sender, request.into_inner()))),
-        );
-        Ok(Response::new(Box::pin(frames.map(Ok))))
-    }
 
-    async fn invoke(&self, request: Request<InvokeRequest>) -> Result<Response<InvokeResponse>, Status> {
-        let caller = request.extensions().get::<Caller>().cloned();
-        self.answer(caller, request.into_inner()).await.map(Response::new)
-    }
+        async fn invoke(&self, request: Request<InvokeRequest>) -> Result<Response<InvokeResponse>, Status> {
+            let caller = request.extensions().get::<Caller>().cloned();
+            self.answer(caller, request.into_inner()).await.map(Response::new)
+        }
 
-    async fn invoke_stream(
-        &self,
-        request: Request<Streaming<InvokeRequest>>,
-    ) -> Result<Response<Self::InvokeStreamStream>, Status> {
-        let server = Arc::new(self.clone());
-        let answer = move |caller, question| {
-            let server = server.clone();
-            async move { server.answer(caller, question).await }
-        };
-        Ok(serve_stream(request, self.stop.clone(), answer))
+        async fn invoke_stream(
+            &self,
+            request: Request<Streaming<InvokeRequest>>,
+        ) -> Result<Response<ResponseStream<InvokeResponse>>, Status> {
+            let server = Arc::new(self.clone());
+            let answer = move |caller, question| {
+                let server = server.clone();
+                async move { server.answer(caller, question).await }
+            };
+            Ok(serve_stream(request, self.stop.clone(), answer))
+        }
     }
-}
+);
 
 impl<M: Machine> PeerServer<M> {
     async fn answer(&self, caller: Option<Caller>, question: InvokeRequest) -> Result<InvokeResponse, Status> {

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use futures_util::future::BoxFuture;
 use muster_state::{Bytes, record::AuditRecord};
 
 use crate::{artifacts, audit::log, etcd_backup};
@@ -14,7 +15,6 @@ use crate::{
     store::MembershipError,
 };
 
-#[async_trait::async_trait]
 impl Backend for Server {
     fn approval_status(&self, id: u64) -> ServerInfo {
         let member = self.store.status().members.get(&id).map(|member| member.voter);
@@ -39,18 +39,20 @@ impl Backend for Server {
         Progress::from_status(&status).ok_or(status.leader)
     }
 
-    async fn request_leader_transfer(&self, to: u64) -> Result<(), MembershipError> {
-        self.store.transfer_leadership(to).await
+    fn request_leader_transfer(&self, to: u64) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move { self.store.transfer_leadership(to).await })
     }
 
-    async fn audit_records(&self, after: u64) -> io::Result<Vec<AuditRecord>> {
-        log::after(self, after).await
+    fn audit_records(&self, after: u64) -> BoxFuture<'_, io::Result<Vec<AuditRecord>>> {
+        Box::pin(async move { log::after(self, after).await })
     }
 
-    async fn read_file(&self, from: u64, request: FileRequest) -> Result<Bytes, SignError> {
-        match request {
-            FileRequest::EtcdSnapshot { id, offset } => etcd_backup::read_for(self, from, id, offset).await,
-            FileRequest::Artifact { sha256, offset } => artifacts::read_for_peer(self, &sha256, offset).await,
-        }
+    fn read_file(&self, from: u64, request: FileRequest) -> BoxFuture<'_, Result<Bytes, SignError>> {
+        Box::pin(async move {
+            match request {
+                FileRequest::EtcdSnapshot { id, offset } => etcd_backup::read_for(self, from, id, offset).await,
+                FileRequest::Artifact { sha256, offset } => artifacts::read_for_peer(self, &sha256, offset).await,
+            }
+        })
     }
 }

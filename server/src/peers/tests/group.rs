@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use muster_consensus::machine::test_machine::{TestMachine, Write};
 use muster_consensus::types::ServerId;
 use muster_consensus::{Consensus, MembershipError, Options, Peer};
@@ -52,7 +53,6 @@ struct Members {
     removed: BTreeSet<ServerId>,
 }
 
-#[async_trait::async_trait]
 impl Backend for Members {
     fn approval_status(&self, id: ServerId) -> ServerInfo {
         let member = self.consensus.status().members.get(&id).map(|member| member.voter);
@@ -69,20 +69,20 @@ impl Backend for Members {
         Progress::from_status(&status).ok_or(status.leader)
     }
 
-    async fn request_leader_transfer(&self, to: ServerId) -> Result<(), MembershipError> {
-        self.consensus.transfer_leadership(to).await
+    fn request_leader_transfer(&self, to: ServerId) -> BoxFuture<'_, Result<(), MembershipError>> {
+        Box::pin(async move { self.consensus.transfer_leadership(to).await })
     }
 
-    async fn audit_records(&self, _: u64) -> std::io::Result<Vec<AuditRecord>> {
-        Ok(Vec::new())
+    fn audit_records(&self, _: u64) -> BoxFuture<'_, std::io::Result<Vec<AuditRecord>>> {
+        Box::pin(async move { Ok(Vec::new()) })
     }
 
-    async fn read_file(
+    fn read_file(
         &self,
         _: ServerId,
         _: crate::peers::backend::FileRequest,
-    ) -> Result<muster_state::Bytes, SignError> {
-        Err(SignError::Moved)
+    ) -> BoxFuture<'_, Result<muster_state::Bytes, SignError>> {
+        Box::pin(async move { Err(SignError::Moved) })
     }
 }
 
