@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use clap::CommandFactory as _;
 use muster_cli::{Runners, args, exit::Exit};
+use muster_server::offline::Contents;
 use muster_server::server_join;
 use muster_server::{app, demo, foreground, host, offline};
 
@@ -17,12 +18,15 @@ fn main() -> ExitCode {
     let runners = Runners {
         serve: |args| Box::pin(foreground::run(args)),
         demo: |args, fleet| Box::pin(demo::run(args, fleet)),
-        init: host::init::run,
+        init: |args, backup| host::init::run(args, backup.map(|it| it.decode(Contents::parse)).transpose()?),
         join: |args| Box::pin(server_join::run(args)),
         storage: |command| Box::pin(offline::storage(command)),
         backup: |args, recipient| Box::pin(offline::backup(args, recipient)),
         inspect_host: host::inspect,
-        restore: |args, contents| Box::pin(offline::restore(args, contents)),
+        restore: |args, backup| {
+            Box::pin(async move { Box::pin(offline::restore(args, backup.decode(Contents::parse)?)).await })
+        },
+        count_backup: |backup| Contents::parse(backup).map(|contents| contents.counts()),
         agent: muster_agent::cli::Cli::command,
     };
     let changed = muster_common::text::suspicious_character_hint(std::env::args_os());

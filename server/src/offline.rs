@@ -18,6 +18,7 @@ use crate::etcd_backup::Store;
 use crate::fleet::backup;
 use stopped_server::Survivor;
 
+pub use crate::fleet::restore::Contents;
 pub use restore::{restore as restore_with, run as restore};
 
 /// Runs a `muster storage` subcommand.

@@ -150,6 +150,9 @@ pub struct Kubernetes {
     pub package_repository: Option<release::repository::PackageRepository>,
 }
 
+/// The maximum number of nodes that one pool in a cluster file may list by name.
+pub const NAMED_NODES_MAX: usize = 5_000;
+
 /// A group of nodes with the same role and settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]

@@ -68,7 +68,7 @@ async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) ->
     }
     let mut table = Table::new(["AT", "BY", "ACTION", "WHAT"]);
     for AuditRecord { at_ms, by, action, what, .. } in items {
-        table.row([format_timestamp(Some(&timestamp(at_ms))), by.to_string(), action, what.to_string()]);
+        table.row([format_timestamp(Some(&timestamp(at_ms))), by, action, what]);
     }
     console.table(&table)
 }

@@ -7,13 +7,12 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
 use muster_proto::admin::v1::{BackupPart, TakeBackupRequest, backup_part::Part};
-use muster_secrets::backup::{
-    Archive, BackupError, BackupFile, BackupKey, Contents, ExpectedSigner, Recipient, reencrypt,
-};
+use muster_secrets::backup::{Archive, BackupError, BackupFile, BackupKey, ExpectedSigner, Recipient, reencrypt};
 use muster_trust::Pin;
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
+use crate::CountBackup;
 use crate::args::{
     BackupArgs, BackupCommand, BackupKeyArgs, Globals, InitServerArgs, OpenBackupArgs, StoppedBackupArgs,
     VerifyBackupArgs,
@@ -211,6 +210,7 @@ fn backup_failed(path: &Path, error: &BackupError) -> Failure {
 /// Runs a subcommand that does not call a server.
 pub(super) async fn run_offline(
     command: &BackupCommand,
+    count: CountBackup,
     globals: &Globals,
     environment: &Environment,
     console: &mut Console,
@@ -221,14 +221,14 @@ pub(super) async fn run_offline(
     match command {
         BackupCommand::Key(args) => key::create(args, pin(&args.ca, &None)?, console),
         BackupCommand::List(args) => scheduled::list(args, pin(&args.ca, &args.key_file)?, console).await,
-        BackupCommand::Verify(args) => verify(args, pin(&args.open.ca, &args.open.key.key_file)?, console).await,
+        BackupCommand::Verify(args) => verify(args, pin(&args.open.ca, &args.open.key.key_file)?, count, console).await,
         BackupCommand::Now => Err(Failure::new(Exit::Failed, "internal error: this command calls a server")),
     }
 }
 
-async fn verify(args: &VerifyBackupArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
+async fn verify(args: &VerifyBackupArgs, pin: Pin, count: CountBackup, console: &mut Console) -> Result<Exit, Failure> {
     let (name, bytes, backup) = open(&args.source, &args.open, pin, console).await?;
-    let counts = backup.contents().map_err(|error| unreadable_backup(&name, &error))?.counts();
+    let counts = count(&backup).map_err(|error| unreadable_backup(&name, &error))?;
     let what = format!(
         "verified and decrypted: {} clusters, {} nodes, {} secrets, {} etcd snapshots",
         counts.clusters, counts.nodes, counts.secrets, counts.snapshots
@@ -237,21 +237,38 @@ async fn verify(args: &VerifyBackupArgs, pin: Pin, console: &mut Console) -> Res
     Ok(Exit::Done)
 }
 
+/// A decrypted and verified backup, whose state is not decoded yet.
+#[derive(Debug)]
+pub struct OpenedBackup {
+    name: PathBuf,
+    file: BackupFile,
+}
+
+impl OpenedBackup {
+    /// Decodes the backup with `parse`.
+    ///
+    /// # Errors
+    /// Returns the error of `parse`, with the backup's name.
+    pub fn decode<T>(self, parse: fn(&BackupFile) -> Result<T, BackupError>) -> Result<T, Failure> {
+        parse(&self.file).map_err(|error| unreadable_backup(&self.name, &error))
+    }
+}
+
 /// Decrypts and verifies a backup, to restore it.
 ///
 /// # Errors
 /// Fails if `source` has no intact backup, the key does not decrypt it, or the expected root CA
 /// did not sign it.
-pub(crate) fn contents(
+pub(crate) fn for_restore(
     source: &Path,
     args: &OpenBackupArgs,
     environment: &Environment,
     console: &mut Console,
-) -> Result<Contents, Failure> {
+) -> Result<OpenedBackup, Failure> {
     // Here, `--config` names the server's configuration file, not the CLI's.
     let pin = key::trusted_pin(args.ca.as_deref(), args.key.key_file.as_deref(), &Globals::default(), environment)?;
-    let (name, _, backup) = crate::block_on_client(None, open(source, args, pin, console))?;
-    backup.contents().map_err(|error| unreadable_backup(&name, &error))
+    let (name, _, file) = crate::block_on_client(None, open(source, args, pin, console))?;
+    Ok(OpenedBackup { name, file })
 }
 
 /// Returns the backup that `muster server init` restores, if any.
@@ -259,9 +276,9 @@ pub(crate) fn for_init(
     args: &InitServerArgs,
     environment: &Environment,
     console: &mut Console,
-) -> Result<Option<Contents>, Failure> {
+) -> Result<Option<OpenedBackup>, Failure> {
     match &args.restore {
-        Some(source) => contents(source, &args.open, environment, console).map(Some),
+        Some(source) => for_restore(source, &args.open, environment, console).map(Some),
         None if args.open == OpenBackupArgs::default() => Ok(None),
         // Ignoring them would create a new fleet in place of the one to restore.
         None => Err(Failure::new(Exit::Usage, "the options for a backup need --restore SOURCE")),

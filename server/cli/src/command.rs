@@ -54,6 +54,7 @@ use crate::{
 /// Returns the command's [`Failure`], which determines the exit code.
 pub(super) async fn run(
     command: Command,
+    count_backup: crate::CountBackup,
     globals: &Globals,
     environment: &Environment,
     console: &mut Console,
@@ -61,7 +62,7 @@ pub(super) async fn run(
     match command {
         Command::Pin(args) => pin::run(&args, console),
         Command::Backup(BackupArgs { command: Some(command), .. }) if !matches!(command, BackupCommand::Now) => {
-            Box::pin(backup::run_offline(&command, globals, environment, console)).await
+            Box::pin(backup::run_offline(&command, count_backup, globals, environment, console)).await
         }
         Command::Cluster(ClusterCommand::Import(ImportArgs { kubeadm: Some(file), name, .. })) => {
             import::print_cluster_file(&file, name, console)

@@ -65,13 +65,14 @@ use std::pin::Pin;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use muster_secrets::backup::{Archive, Contents, Recipient};
+use muster_secrets::backup::{Archive, BackupError, BackupFile, Counts, Recipient};
 use tokio::runtime::Builder;
 
 use crate::args::{
     Cli, ClusterCommand, Command, DemoArgs, DoctorArgs, Format, InitServerArgs, JoinServerArgs, RestoreArgs, ServeArgs,
     ServerCommand, StoppedArgs, StorageCommand,
 };
+pub use crate::backup::OpenedBackup;
 use crate::console::Console;
 use crate::context::Context;
 use crate::doctor::host::HostInspection;
@@ -80,6 +81,9 @@ use crate::exit::{Exit, Failure};
 
 /// The backup of a stopped server, and the paths of the etcd snapshot files that belong to it.
 pub type StoppedBackup = (Archive, Vec<std::path::PathBuf>);
+
+/// A function that decodes and checks the state in a backup, and counts its objects.
+pub type CountBackup = fn(&BackupFile) -> Result<Counts, BackupError>;
 
 /// The future returned by a function in [`Runners`]. If it fails with a [`Failure`], the process
 /// exits with that failure's code.
@@ -96,7 +100,7 @@ pub struct Runners {
     pub demo: fn(DemoArgs, Option<Context>) -> Task,
     /// Runs `muster server init`, which initialises and starts the `muster.service` systemd unit,
     /// from a decrypted backup if one is given.
-    pub init: fn(&InitServerArgs, Option<Contents>) -> Result<(), Failure>,
+    pub init: fn(&InitServerArgs, Option<OpenedBackup>) -> Result<(), Failure>,
     /// Requests that this host join a fleet as a server.
     pub join: fn(JoinServerArgs) -> Task,
     /// Runs an offline command on the data directory of a stopped server.
@@ -108,7 +112,9 @@ pub struct Runners {
     /// configuration file exists.
     pub inspect_host: fn(&DoctorArgs, bool) -> HostInspection,
     /// Restores the data directory of a stopped server from a decrypted backup.
-    pub restore: fn(RestoreArgs, Contents) -> Task,
+    pub restore: fn(RestoreArgs, OpenedBackup) -> Task,
+    /// Decodes a backup for `muster backup verify`.
+    pub count_backup: CountBackup,
     /// Returns the command-line definition of `muster-agent`, for generating its manual pages.
     pub agent: fn() -> clap::Command,
 }
@@ -148,8 +154,8 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             })
         }
         Command::Storage(command) => done(block_on_all_cores((runners.storage)(command))),
-        Command::Restore(args) => backup::contents(&args.source, &args.open, &environment, &mut console)
-            .and_then(|contents| done(block_on_all_cores((runners.restore)(args, contents)))),
+        Command::Restore(args) => backup::for_restore(&args.source, &args.open, &environment, &mut console)
+            .and_then(|backup| done(block_on_all_cores((runners.restore)(args, backup)))),
         Command::Doctor(args) => {
             let inspection = (runners.inspect_host)(&args, context::config_exists(&cli.globals, &environment));
             block_on_client(limit, doctor::run(&inspection, &cli.globals, &environment, &mut console))
@@ -159,7 +165,10 @@ pub fn run(cli: Cli, runners: Runners) -> ExitCode {
             block_on_client(limit, support::run(&args, &inspection, &cli.globals, &environment, &mut console))
         }
         Command::Manual(args) => command::manual(&args, (runners.agent)()),
-        command => block_on_client(limit, command::run(command, &cli.globals, &environment, &mut console)),
+        command => block_on_client(
+            limit,
+            command::run(command, runners.count_backup, &cli.globals, &environment, &mut console),
+        ),
     };
     let exit = match outcome {
         Ok(exit) => exit,

@@ -5,8 +5,8 @@ use std::num::NonZeroUsize;
 
 use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, future::ready, stream};
+use muster_primitives::Digest;
 use muster_secrets::backup::{Receipt, SignedReceipt};
-use muster_state::Digest;
 use muster_trust::Pin;
 use sha2::{Digest as _, Sha256};
 

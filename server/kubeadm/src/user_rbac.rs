@@ -5,7 +5,6 @@
 //! the only way to revoke access. Muster never uses `system:masters`, because that group has no
 //! binding to delete.
 
-use muster_state::record::UserRole;
 use serde_json::{Value, json};
 
 const RBAC: &str = "rbac.authorization.k8s.io";
@@ -23,15 +22,6 @@ pub struct Group {
 pub const ADMINISTRATORS: Group = Group { name: "muster:users:admin", cluster_role: "cluster-admin" };
 /// The group for users with any role other than `admin`.
 pub const VIEWERS: Group = Group { name: "muster:users:view", cluster_role: "view" };
-
-/// Returns the Kubernetes group for a Muster role.
-#[must_use]
-pub const fn group(role: UserRole) -> Group {
-    match role {
-        UserRole::Viewer | UserRole::Approver => VIEWERS,
-        UserRole::Admin => ADMINISTRATORS,
-    }
-}
 
 /// Returns the Kubernetes user name for a Muster user. The name is prefixed so that it cannot
 /// collide with a built-in user.

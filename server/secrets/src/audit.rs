@@ -5,17 +5,45 @@
 use std::io::{self, BufRead};
 use std::time::Duration;
 
-use muster_state::{Bytes, Digest};
+use muster_primitives::{Bytes, Digest};
 use muster_trust::audit_signature::ServerSignature;
 use muster_trust::{Anchor, IdentityCell, IdentityError, Pin, ServerVerifier, VerifyError};
 use rustls_pki_types::UnixTime;
 use serde::{Deserialize, Serialize};
-
-pub use muster_state::record::AuditRecord;
+use sha2::{Digest as _, Sha256};
 
 /// The maximum length in bytes of a line in an audit log export. Valid lines are only a few KiB
 /// long.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
+
+/// One record of an audit log export. Unlike a stored record, it holds rendered text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AuditRecord {
+    /// The sequence number, counted from 1 without gaps.
+    pub sequence: u64,
+    /// When the action took place, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The SPIFFE ID of the user or server that acted, or a description of a caller that has none.
+    pub by: String,
+    /// The command, such as `ApproveNode`.
+    pub action: String,
+    /// A description of the action's target.
+    pub what: String,
+    /// The SHA-256 of the previous line, or all zeros for the first record.
+    pub previous: Digest,
+}
+
+impl AuditRecord {
+    fn line(&self) -> String {
+        // Numbers and strings can always be serialised.
+        serde_json::to_string(self).unwrap_or_default()
+    }
+
+    fn digest(&self) -> Digest {
+        Digest(Sha256::digest(self.line()).into())
+    }
+}
 
 /// The final line of an audit log export: the sequence number and hash of the last record, signed
 /// by a voting server.

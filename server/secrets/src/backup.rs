@@ -35,7 +35,7 @@ pub mod testing;
 mod tests;
 
 pub use archive::{Archive, ArchiveInput, SnapshotInput};
-pub use contents::{Contents, Counts};
+pub use contents::{Counts, RawContents};
 pub use error::BackupError;
 pub use file::{BackupFile, EmbeddedEtcdSnapshot, ExpectedSigner, reencrypt};
 pub use key::{BackupKey, Recipient};

@@ -1,16 +1,18 @@
 //! Builds a fleet's state from a backup. The restored fleet keeps its root CA, but gets a new ID
 //! and a new data key.
 
+mod contents;
+
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use muster_secrets::backup::Contents;
 use muster_secrets::pki::{CertificateAuthority, FleetPki};
 use muster_secrets::seal::{DataKey, SealKey, Sealer, SecretBytes, StoredDataKey, WrapContext};
 use muster_state::{Bytes, FleetId, NewFleet, SecretName, State, record::SealedSecret};
 use rustls_pki_types::CertificateDer;
 
 use crate::context::sealed_secret::Secret;
+pub use contents::Contents;
 
 /// A fleet restored from a backup, ready to start.
 #[derive(Debug)]

@@ -14,9 +14,10 @@ use muster_cli::{
     exit::{Exit, Failure},
 };
 use muster_common::files;
-use muster_secrets::{backup::Contents, seal::SealKey};
+use muster_secrets::seal::SealKey;
 use zeroize::Zeroizing;
 
+use crate::offline::Contents;
 use crate::{
     app::SEALED_STATUS,
     config::{self, Config},

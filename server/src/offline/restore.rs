@@ -6,11 +6,12 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use muster_cli::args::RestoreArgs;
 use muster_consensus::{Consensus, Options, Peer};
-use muster_secrets::backup::{Contents, EmbeddedEtcdSnapshot};
+use muster_secrets::backup::EmbeddedEtcdSnapshot;
 use muster_secrets::seal::SealKey;
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
 
+use super::Contents;
 use crate::fleet::restore;
 use crate::{
     clock::now_ms,

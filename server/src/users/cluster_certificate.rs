@@ -16,6 +16,14 @@ use muster_state::{
 use crate::clusters::client_identity;
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
+/// Returns the Kubernetes group for a Muster role.
+pub(crate) const fn group(role: UserRole) -> user_rbac::Group {
+    match role {
+        UserRole::Viewer | UserRole::Approver => user_rbac::VIEWERS,
+        UserRole::Admin => user_rbac::ADMINISTRATORS,
+    }
+}
+
 /// Allowed certificate lifetimes, in seconds. Kubernetes cannot revoke certificates, so the upper
 /// bound is how long a revoked user may keep access to a cluster.
 const TTL_SECONDS: RangeInclusive<u32> = 5..=3600;
@@ -63,7 +71,7 @@ pub async fn issue(
     request
         .check_nameless()
         .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI SAN"))?;
-    let (kubernetes_user, group) = (user_rbac::user(&user), user_rbac::group(role).name);
+    let (kubernetes_user, group) = (user_rbac::user(&user), group(role).name);
     let now_ms = server.store.clock_ms();
     let user_expires_ms = server.store.read(|state| state.users.get(&user)?.expires_ms).unwrap_or(u64::MAX);
     let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000).min(user_expires_ms);

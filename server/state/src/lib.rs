@@ -36,7 +36,6 @@
 
 mod artifacts;
 pub mod audit;
-pub mod bytes;
 mod certificate_renewal;
 pub mod clusters;
 pub mod command;
@@ -59,7 +58,6 @@ pub mod maintenance;
 pub mod message;
 pub mod nodes;
 pub mod phase;
-pub mod planted;
 mod reason;
 pub mod record;
 pub mod refusal;
@@ -82,7 +80,6 @@ pub mod users;
 pub mod version;
 mod virtual_ip;
 
-pub use bytes::{Bytes, Digest, Sealed};
 pub use clusters::pause::{CLOCK_TOLERANCE_MS, PauseReason};
 pub use command::{Command, CommandEnvelope, Reply, Request, TypedCommand};
 pub use enrolment::device_keys::DeviceKeyOutcome;
@@ -95,6 +92,7 @@ pub use id::{ClusterId, FleetId, JobId, NodeId, TokenId};
 pub use jobs::control_plane_lock::Blocker;
 pub use message::Message;
 pub use muster_cluster::NodeName;
+pub use muster_primitives::{Bytes, Digest, Sealed, bytes, planted};
 pub use nodes::health::NodeProblem;
 pub use phase::Phase;
 pub use reason::Reason;

@@ -71,8 +71,7 @@ pub const PAST_NAMES_MAX: usize = 20_000;
 pub const CLUSTERS_MAX: usize = 1_000;
 /// The maximum number of pools in a cluster.
 pub const POOLS_MAX: usize = 64;
-/// The maximum number of nodes that one pool in a cluster file may list by name.
-pub const NAMED_NODES_MAX: usize = 5_000;
+pub use muster_cluster::NAMED_NODES_MAX;
 /// The maximum number of enrolment tokens, including spent and revoked ones that have not been
 /// garbage-collected yet.
 pub const ENROLMENT_TOKENS_MAX: usize = 50_000;

@@ -20,6 +20,7 @@ use muster_kubeadm::{certificate_key::CertificateKey, cluster_spec, discovery, k
 use muster_secrets::backup::testing::{archive_input, backup_bytes};
 use muster_secrets::backup::{BackupFile, BackupKey, Encryptor, ExpectedSigner};
 use muster_secrets::pki::{self, CertificateRequest, kubeconfig::Kubeconfig};
+use muster_server::offline::Contents;
 use muster_state::State;
 use muster_storage::{backend::Backend as _, record, segments::Segments};
 use muster_trust::{Peer, Pin, SpiffeId, TokenProof, statement::Purpose};
@@ -157,7 +158,7 @@ fn backup(bytes: &[u8]) -> bool {
     let signed = backup_bytes(key.recipient().unwrap(), archive_input(bytes), &[]);
     let open = |file: Vec<u8>| {
         let backup = accepted(BackupFile::open(Cursor::new(file), &key, ExpectedSigner::Any));
-        backup.map(|backup| accepted(backup.contents()).map(|contents| contents.counts())).is_some()
+        backup.map(|backup| accepted(Contents::parse(&backup)).map(|contents| contents.counts())).is_some()
     };
     assert!(open(signed));
     open(bytes.to_vec()) || open(encrypted)

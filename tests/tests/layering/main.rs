@@ -236,9 +236,21 @@ fn state_crate_has_no_io_dependencies() {
     assert_none("muster-state depends on", banned_in(&packages, &banned));
     let ours: Vec<String> = packages
         .into_iter()
-        .filter(|name| name.starts_with("muster-") && !["muster-state", "muster-cluster"].contains(&name.as_str()))
+        .filter(|name| {
+            name.starts_with("muster-")
+                && !["muster-state", "muster-cluster", "muster-primitives"].contains(&name.as_str())
+        })
         .collect();
     assert_none("muster-state depends on a package of ours", ours);
+}
+
+#[test]
+fn change_to_the_state_machine_rebuilds_neither_the_cli_nor_storage() {
+    for package in ["muster-cli", "muster-storage"] {
+        let packages = graph::dependencies_of(package, "normal,build");
+        assert!(packages.contains("muster-primitives"), "{packages:?}");
+        assert_none(&format!("{package} depends on"), banned_in(&packages, &["muster-state"]));
+    }
 }
 
 #[test]

@@ -249,7 +249,7 @@ async fn backup_taken_under_load_contains_every_token_whose_creation_was_acknowl
         let signer = ExpectedSigner::Pin(server.json(&["status"])?["rootPin"].as_str().context("no pin")?.parse()?);
         let identity = BackupKey::from_key_file(Path::new(&key))?;
         let backup = BackupFile::open(fs::File::open(&file)?, &identity, signer)?;
-        let contents = backup.contents()?;
+        let contents = muster_server::offline::Contents::parse(&backup)?;
         for id in before {
             ensure!(contents.state.enrolment_tokens.keys().any(|token| token.as_str() == id), "{id} is missing");
         }

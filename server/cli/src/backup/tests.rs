@@ -1,8 +1,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use muster_secrets::backup::ArchiveInput;
 use muster_secrets::backup::testing::{archive_input, backup_bytes, mk_snapshot, root_pin};
+use muster_secrets::backup::{ArchiveInput, Counts};
 
 use super::key;
 use super::*;
@@ -58,7 +58,9 @@ impl BackupFixture {
     async fn verify(&self, line: &str) -> (Result<Exit, Failure>, Written) {
         let (mut console, written) = mk_console(Format::Table);
         let Some(BackupCommand::Verify(args)) = self.args(line).command else { panic!("{line}") };
-        (verify(&args, root_pin(), &mut console).await, written)
+        let count: CountBackup =
+            |file| file.contents().map(|_| Counts { clusters: 1, nodes: 0, secrets: 6, snapshots: 0 });
+        (verify(&args, root_pin(), count, &mut console).await, written)
     }
 }
 

@@ -16,8 +16,7 @@ fn mk_fleet(terms: &LeafParams) -> Fleet {
     let (mut previous, mut lines) = (Digest([0; 32]), Vec::new());
     for sequence in 1..=5 {
         let (by, action) = ("ann".into(), "ApproveNode".to_owned());
-        let record =
-            AuditRecord { sequence, at_ms: NOW_MS, by, action, what: format!("node n{sequence}").into(), previous };
+        let record = AuditRecord { sequence, at_ms: NOW_MS, by, action, what: format!("node n{sequence}"), previous };
         previous = record.digest();
         lines.push(record.line());
     }

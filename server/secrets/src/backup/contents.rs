@@ -1,8 +1,5 @@
 //! The parsed contents of a backup.
 
-use std::fmt;
-
-use muster_state::{State, record::AuditRecord};
 use zeroize::Zeroizing;
 
 use super::{BackupError, EmbeddedEtcdSnapshot, Head};
@@ -21,69 +18,28 @@ pub struct Counts {
     pub snapshots: usize,
 }
 
-/// The decrypted contents of a backup.
-#[derive(Debug)]
-pub struct Contents {
+/// The decrypted contents of a backup. Only the server can decode its state and audit log.
+pub struct RawContents<'a> {
     /// The metadata from the manifest.
     pub head: Head,
     /// The fleet's data keys.
     pub keys: Vec<DataKey>,
-    /// The fleet's replicated state. The secrets in it are still encrypted with the data keys.
-    pub state: State,
-    /// The audit log, from the first record to the last one that the server had at backup time.
-    pub audit: Vec<AuditRecord>,
+    /// The fleet's replicated state, serialized as a Raft snapshot.
+    pub state: &'a [u8],
+    /// The audit log, one line per record.
+    pub audit: &'a [u8],
     /// The etcd snapshots in the backup file.
     pub snapshots: Vec<EmbeddedEtcdSnapshot>,
 }
 
-impl Contents {
-    pub(super) fn parse(
-        head: Head,
-        data_keys: &[u8],
-        state: &[u8],
-        audit: &[u8],
-        snapshots: Vec<EmbeddedEtcdSnapshot>,
-    ) -> Result<Self, BackupError> {
-        let wrong = |error: &dyn fmt::Display| BackupError::Contents(error.to_string());
-        let keys = parse_data_keys(data_keys).ok_or_else(|| wrong(&"the data keys are malformed"))?;
-        let state = State::from_snapshot(state).map_err(|error| wrong(&error))?;
-        let audit = audit.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()).map(serde_json::from_slice);
-        let audit = audit.collect::<Result<_, _>>().map_err(|error| wrong(&error))?;
-        let contents = Self { head, keys, state, audit, snapshots };
-        contents.check().map(|()| contents)
-    }
-
-    /// Counts the clusters, nodes, secrets and etcd snapshots in the backup.
-    pub fn counts(&self) -> Counts {
-        let State { clusters, nodes, .. } = &self.state;
-        let known = clusters.values().flat_map(|cluster| &cluster.snapshots.kept);
-        let snapshots = known.filter(|known| self.snapshots.iter().any(|it| it.sha256 == known.content.sha256)).count();
-        Counts { clusters: clusters.len(), nodes: nodes.len(), secrets: self.state.secrets().count(), snapshots }
-    }
-
-    fn check(&self) -> Result<(), BackupError> {
-        let wrong = |what: String| Err(BackupError::Contents(what));
-        let Some(fleet) = self.state.fleet.as_ref().filter(|fleet| fleet.id.as_str() == self.head.fleet) else {
-            return wrong("the state does not belong to the fleet in the manifest".into());
-        };
-        let has = |epoch: u32| self.keys.iter().any(|key| key.epoch() == epoch);
-        if !has(fleet.epoch) {
-            return wrong(format!("the data key of epoch {} is missing", fleet.epoch));
-        }
-        match self.state.secrets().find(|(_, secret)| !has(secret.sealed.epoch)) {
-            None => Ok(()),
-            Some((name, secret)) => wrong(format!("{name}: the data key of epoch {} is missing", secret.sealed.epoch)),
-        }
-    }
-}
-
 /// Parses data keys from lines of the form `EPOCH HEXADECIMAL-KEY`, where the epoch is the key's
 /// version number.
-fn parse_data_keys(text: &[u8]) -> Option<Vec<DataKey>> {
+pub(super) fn parse_data_keys(text: &[u8]) -> Result<Vec<DataKey>, BackupError> {
     let parse = |line: &str| {
         let ((epoch, digits), mut key) = (line.split_once(' ')?, Zeroizing::new([0; 32]));
         hex::decode_to_slice(digits, key.as_mut_slice()).ok()?;
         DataKey::from_bytes(epoch.parse().ok()?, key.as_slice())
     };
-    std::str::from_utf8(text).ok()?.lines().map(parse).collect()
+    let keys: Option<Vec<DataKey>> = std::str::from_utf8(text).ok().and_then(|text| text.lines().map(parse).collect());
+    keys.ok_or_else(|| BackupError::Contents("the data keys are malformed".into()))
 }

@@ -6,14 +6,15 @@ use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use age::stream::StreamReader;
-use muster_state::Digest;
+use muster_primitives::Digest;
 use muster_trust::{Pin, snapshot::TAR_END_BYTES};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
+use super::contents::parse_data_keys;
 use super::manifest::{AUDIT_LOG, DATA_KEYS, IN_MEMORY_BYTES_MAX, Manifest, SIGNED_MANIFEST, SNAPSHOT, STATE};
 use super::stream::{CHUNK_BYTES, HEADER_BYTES_MAX};
-use super::{BackupError, BackupKey, Contents, Head};
+use super::{BackupError, BackupKey, Head, RawContents};
 
 const AGE_MAGIC: &[u8] = b"age-encryption.org/v1\n";
 /// The maximum size in bytes of a backup's manifest. The same limit applies to its signature file
@@ -145,14 +146,15 @@ impl BackupFile {
         self.signer
     }
 
-    /// Parses the data keys, the state and the audit log, and checks that they are consistent.
+    /// Parses the data keys, and returns them with the other files.
     ///
     /// # Errors
-    /// Returns [`BackupError::Contents`] if a file is missing, malformed or inconsistent, or if the
-    /// state is from a newer version.
-    pub fn contents(&self) -> Result<Contents, BackupError> {
+    /// Returns [`BackupError::Contents`] if a file is missing or the data keys are malformed.
+    pub fn contents(&self) -> Result<RawContents<'_>, BackupError> {
         let file = |path: &str| self.files.get(path).ok_or_else(|| BackupError::Contents(format!("{path} is missing")));
-        Contents::parse(self.head.clone(), file(DATA_KEYS)?, file(STATE)?, file(AUDIT_LOG)?, self.snapshots.clone())
+        let keys = parse_data_keys(file(DATA_KEYS)?)?;
+        let (state, audit) = (file(STATE)?.as_slice(), file(AUDIT_LOG)?.as_slice());
+        Ok(RawContents { head: self.head.clone(), keys, state, audit, snapshots: self.snapshots.clone() })
     }
 }
 

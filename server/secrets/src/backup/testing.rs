@@ -2,7 +2,6 @@
 
 use std::sync::LazyLock;
 
-use muster_state::testing::mk_state;
 use muster_trust::Pin;
 use rcgen::{KeyPair, PublicKeyData as _};
 
@@ -22,13 +21,11 @@ pub fn mk_head() -> Head {
     Head { fleet: "fleet".into(), created_ms: CREATED_MS, index: 42, version: "0.1.0".into() }
 }
 
-/// Returns a state snapshot that fills approximately `chunks` age chunks.
+/// Returns JSON that stands in for a state snapshot, and fills approximately `chunks` age chunks.
 #[must_use]
 pub fn mk_snapshot(chunks: usize) -> Vec<u8> {
-    let mut state = mk_state();
-    let certificate = &mut state.clusters.values_mut().next().unwrap().certificates[0];
-    certificate.pem = "x".repeat(chunks.saturating_sub(1) * CHUNK_BYTES);
-    state.to_snapshot().unwrap()
+    let padding = "x".repeat(4_096 + chunks.saturating_sub(1) * CHUNK_BYTES);
+    format!(r#"{{"epochs":[1],"clusters":"{padding}"}}"#).into_bytes()
 }
 
 /// Returns the pin of the key that signs test backups.

@@ -2,7 +2,7 @@ use std::io::{Cursor, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use muster_state::Digest;
+use muster_primitives::Digest;
 use sha2::{Digest as _, Sha256};
 
 use super::archive::tar_entries;
@@ -62,7 +62,7 @@ fn backup_round_trips() {
         let file = open(&backup(&key, chunks), &key).unwrap();
         assert_eq!((file.head(), file.signer()), (&mk_head(), root_pin()));
         let contents = file.contents().unwrap();
-        assert_eq!(contents.state.to_snapshot().unwrap(), mk_snapshot(chunks));
+        assert_eq!(contents.state, mk_snapshot(chunks));
         let keys: Vec<_> = contents.keys.iter().map(|key| (key.epoch(), key.expose())).collect();
         assert_eq!(keys, [(1, &[7; 32][..])]);
     }
@@ -80,7 +80,7 @@ fn opening_a_backup_with_a_wrong_key_or_a_wrong_type_of_key_gives_different_erro
 fn reencrypted_backup_opens_only_with_the_new_passphrase() {
     let (key, correct, mut bytes) = (BackupKey::generate(), passphrase("correct horse battery"), Vec::new());
     reencrypt(Cursor::new(backup(&key, 2)), &key, &mut bytes, &correct).unwrap();
-    assert_eq!(open(&bytes, &correct).unwrap().contents().unwrap().state.to_snapshot().unwrap(), mk_snapshot(2));
+    assert_eq!(open(&bytes, &correct).unwrap().contents().unwrap().state, mk_snapshot(2));
     assert!(matches!(open(&bytes, &passphrase("incorrect horse battery")), Err(BackupError::WrongKey)));
     assert!(matches!(open(&bytes, &key), Err(BackupError::OtherKind)));
 }
@@ -170,21 +170,8 @@ fn files_that_are_not_backups_or_have_a_newer_format_are_rejected() {
 }
 
 #[test]
-fn backup_is_rejected_if_its_state_does_not_match_its_header_or_its_data_keys() {
-    let (key, state) = (BackupKey::generate(), mk_snapshot(1));
-    let check = |input: ArchiveInput<'_>, expected: &str| {
-        let file = open(&backup_bytes(key.recipient().unwrap(), input, &[]), &key).unwrap();
-        let error = file.contents().unwrap_err().to_string();
-        assert!(error.contains(expected), "{error}");
-    };
-    let head = Head { fleet: "other".into(), ..mk_head() };
-    check(ArchiveInput { head, ..archive_input(&state) }, "does not belong to the fleet");
-    check(ArchiveInput { data_keys: Vec::new(), ..archive_input(&state) }, "key of epoch 1 is missing");
-    check(archive_input(b"{"), "can't be read");
-    let present = format!("\"version\":{}", muster_state::version::newest());
-    let newer = String::from_utf8(state.clone()).unwrap().replacen(&present, "\"version\":200", 1);
-    check(archive_input(newer.as_bytes()), "version 200");
-    let malformed = Contents::parse(mk_head(), b"1 07\n", &state, &[], Vec::new()).unwrap_err();
+fn malformed_data_keys_are_rejected() {
+    let malformed = contents::parse_data_keys(b"1 07\n").unwrap_err();
     assert!(malformed.to_string().contains("data keys are malformed"));
 }
 

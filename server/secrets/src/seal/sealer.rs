@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_state::Sealed;
+use muster_primitives::Sealed;
 use zeroize::Zeroizing;
 
 use super::aead::{self, AssociatedData, OVERHEAD_BYTES};

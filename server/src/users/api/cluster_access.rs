@@ -49,7 +49,7 @@ pub(crate) async fn issue(
     };
     // Only an administrator may grant Muster's users access to an imported cluster.
     let binds = bindings_requested && (is_administrator || cluster.origin == Origin::Created);
-    let (kubernetes_user, group) = (user_rbac::user(&user), user_rbac::group(role));
+    let (kubernetes_user, group) = (user_rbac::user(&user), cluster_certificate::group(role));
     let params = ClientCertificateParams {
         caller,
         user,

@@ -2,12 +2,13 @@
 
 use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{ListEventsRequest, TakeBackupRequest, backup_part::Part};
-use muster_secrets::backup::{BackupFile, BackupKey, Contents, ExpectedSigner};
+use muster_secrets::backup::{BackupFile, BackupKey, ExpectedSigner};
 use muster_secrets::seal::Sealer;
 use muster_state::SecretName;
 
 use super::harness::{AdminHarness, apply, next, reason_code, spec};
 use crate::context::sealed_secret::Secret;
+use crate::fleet::restore::Contents;
 
 fn mk_request(id: &str, key: &BackupKey) -> TakeBackupRequest {
     TakeBackupRequest { request_id: id.into(), recipient: key.recipient().unwrap().to_string(), with_snapshots: true }
@@ -21,7 +22,7 @@ async fn take(served: &AdminHarness, key: &BackupKey) -> Contents {
         bytes.extend(chunk);
     }
     let pin = served.server().keys().unwrap().pki.anchors().unwrap().pin();
-    BackupFile::open(std::io::Cursor::new(bytes), key, ExpectedSigner::Pin(pin)).unwrap().contents().unwrap()
+    Contents::parse(&BackupFile::open(std::io::Cursor::new(bytes), key, ExpectedSigner::Pin(pin)).unwrap()).unwrap()
 }
 
 #[tokio::test]
