@@ -44,9 +44,9 @@ impl Replayed {
     }
 
     fn apply(&mut self, stamp: Stamp, command: CommandEnvelope) {
-        let input = (self.state.clone(), command.clone());
-        let applied = self.state.apply(stamp, command);
-        assert_no_composed_text(&input, &(&self.state, &applied.reply));
+        let before = self.state.clone();
+        let applied = self.state.apply(stamp, command.clone());
+        assert_no_composed_text((&before, &command), (&self.state, &applied));
         self.replies.update(serde_json::to_vec(&applied.reply).expect("it is JSON"));
         self.changed.extend(applied.changes);
     }

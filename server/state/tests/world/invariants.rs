@@ -4,7 +4,10 @@ mod etcd;
 mod removal;
 mod servers;
 
-use std::collections::BTreeSet;
+use std::{
+    cell::LazyCell,
+    collections::{BTreeMap, BTreeSet, VecDeque},
+};
 
 use muster_state::{
     Applied, Change, Command, CommandEnvelope, Digest, JobId, NodeId, NodeName, Stamp, State, limits,
@@ -29,7 +32,7 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_notifications(&before, state, &applied.changes, &envelope);
     check_locks(&before, state, &envelope);
-    assert_no_composed_text(&(&before, &envelope), &(&*state, &applied.reply));
+    assert_no_composed_text((&before, &envelope), (&*state, &applied));
     check_placements(&before, state);
     etcd::check_step(&before, state);
     removal::check_step(&before, state, &envelope.command);
@@ -48,17 +51,56 @@ fn assert_survives_encoding<T: Serialize + serde::de::DeserializeOwned + Partial
 /// Checks that the state machine stores no sentences of its own, because they could not be reworded
 /// without a new state version. Every string with a space in `output` must be copied from `input`.
 #[track_caller]
-pub(crate) fn assert_no_composed_text(input: &impl Serialize, output: &impl Serialize) {
-    // Compact JSON has spaces only inside strings. Splitting at every quote also covers nested JSON.
-    fn phrases(json: &str) -> BTreeSet<&str> {
-        json.split('"').filter(|part| part.contains(' ')).map(|part| part.trim_end_matches('\\')).collect()
-    }
-    let input = serde_json::to_string(input).expect("it is JSON");
-    let output = serde_json::to_string(output).expect("it is JSON");
-    for phrase in phrases(&output).difference(&phrases(&input)) {
-        let is_copied = phrase.split("\\n").all(|line| input.contains(line));
+pub(crate) fn assert_no_composed_text(input: (&State, &CommandEnvelope), output: (&State, &Applied)) {
+    let ((before, envelope), (after, applied)) = (input, output);
+    // Serialising whole states would take most of the tests' time. The strings of an unchanged record
+    // are in the input, and those of a changed one are nearly always in its previous version.
+    let output = to_json(&(differences(after, before), &applied.reply));
+    let likely = LazyCell::new(|| to_json(&(differences(before, after), envelope)));
+    let (known, whole) = (LazyCell::new(|| phrases(likely.as_str())), LazyCell::new(|| to_json(&input)));
+    for phrase in phrases(&output).into_iter().filter(|phrase| !known.contains(*phrase)) {
+        let is_copied = phrase.split("\\n").all(|line| likely.contains(line) || whole.contains(line));
         assert!(is_copied, "{phrase:?} is stored as text; declare it in the message module");
     }
+}
+
+fn to_json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("it is JSON")
+}
+
+/// Returns the strings of `json` that contain a space.
+fn phrases(json: &str) -> BTreeSet<&str> {
+    // Compact JSON has spaces only inside strings. Stopping at every quote also covers nested JSON.
+    let (mut found, mut rest) = (BTreeSet::new(), json);
+    while let Some(space) = rest.find(' ') {
+        let start = rest[..space].rfind('"').map_or(0, |quote| quote + 1);
+        let end = rest[space..].find('"').map_or(rest.len(), |quote| space + quote);
+        found.insert(rest[start..end].trim_end_matches('\\'));
+        rest = &rest[end..];
+    }
+    found
+}
+
+/// Returns `state` without the records that are the same in `other`.
+fn differences(state: &State, other: &State) -> State {
+    fn of_map<K: Ord, V: PartialEq>(own: &mut BTreeMap<K, V>, other: &BTreeMap<K, V>) {
+        own.retain(|key, value| other.get(key) != Some(&*value));
+    }
+    fn of_log<T: PartialEq>(own: &mut VecDeque<T>, other: &VecDeque<T>, sequence: fn(&T) -> u64) {
+        let first = other.front().map_or(0, sequence);
+        own.retain(|item| sequence(item).checked_sub(first).and_then(|at| other.get(at as usize)) != Some(item));
+    }
+    let mut state = state.clone();
+    of_map(&mut state.clusters, &other.clusters);
+    of_map(&mut state.nodes, &other.nodes);
+    of_map(&mut state.removed_nodes, &other.removed_nodes);
+    of_map(&mut state.enrolment_tokens, &other.enrolment_tokens);
+    of_map(&mut state.bootstrap_tokens, &other.bootstrap_tokens);
+    of_map(&mut state.servers, &other.servers);
+    of_map(&mut state.users, &other.users);
+    of_log(&mut state.events, &other.events, |event| event.sequence);
+    of_log(&mut state.audit.latest, &other.audit.latest, |record| record.sequence);
+    state
 }
 
 /// Returns the state as JSON without the fields that a rejected command may change: the time, the
@@ -320,4 +362,16 @@ fn check_placements(before: &State, after: &State) {
         let joined = was.has_joined() && !node.has_joined() && !node.is_returning() && !is_stopped;
         assert!(!joined, "{id} had joined with {} steps done and lost it", done(was));
     }
+}
+
+#[test]
+#[should_panic(expected = "\"a new sentence\" is stored as text")]
+fn composed_text_in_a_changed_record_is_detected() {
+    let mut world = super::World::new();
+    let node = world.pending(1);
+    let before = world.state.clone();
+    let envelope = CommandEnvelope { request: None, command: super::found().into() };
+    let applied = world.state.apply(Stamp { now_ms: world.now_ms }, envelope.clone());
+    world.state.nodes.get_mut(&node).unwrap().facts.product = "a new sentence".into();
+    assert_no_composed_text((&before, &envelope), (&world.state, &applied));
 }
