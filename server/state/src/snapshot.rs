@@ -51,9 +51,11 @@ impl State {
     /// Deserialises a state from a snapshot and rebuilds its indexes.
     pub fn from_snapshot(bytes: &[u8]) -> Result<Self, SnapshotError> {
         let damaged = |err: serde_json::Error| SnapshotError::Damaged(err.to_string());
-        let Head { version } = serde_json::from_slice(bytes).map_err(damaged)?;
+        // Log entries are also decoded from text, so both use the same instances of the decoders.
+        let text = std::str::from_utf8(bytes).map_err(|err| SnapshotError::Damaged(err.to_string()))?;
+        let Head { version } = serde_json::from_str(text).map_err(damaged)?;
         version.check()?;
-        let In { mut state, .. } = serde_json::from_slice(bytes).map_err(damaged)?;
+        let In { mut state, .. } = serde_json::from_str(text).map_err(damaged)?;
         if is_planted(Bug::RepliesNotInSnapshot) {
             state.replies.clear();
         }

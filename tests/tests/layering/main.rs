@@ -271,12 +271,12 @@ fn proto_and_trust_crates_do_not_depend_on_server_or_agent() {
 }
 
 /// Each of these crates adds seconds to a clean build, and no binary needs them. `cargo update` can
-/// reintroduce `object`; see CONTRIBUTING.md for the fix.
+/// reintroduce the last 2; see CONTRIBUTING.md for the fix.
 #[test]
 fn binaries_do_not_depend_on_code_generators_or_crates_that_are_slow_to_compile() {
     let packages = graph::dependencies_of("muster-server", "normal,build");
     assert!(packages.contains("muster-agent"), "{packages:?}");
-    let banned = ["protox", "prost-build", "pbjson-build", "object", "darling"];
+    let banned = ["protox", "prost-build", "pbjson-build", "darling", "object", "icu_normalizer"];
     assert_none("the programs depend on", banned_in(&packages, &banned));
 }
 
