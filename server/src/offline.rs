@@ -17,6 +17,7 @@ use crate::etcd_backup::Store;
 use crate::fleet::backup;
 use stopped_server::Survivor;
 
+pub use crate::fleet::restore::Contents;
 pub use restore::{restore as restore_with, run as restore};
 
 /// Runs a `muster storage` subcommand.
@@ -52,10 +53,9 @@ fn build_backup(survivor: &Survivor, recipient: &Recipient) -> anyhow::Result<(A
     let (mut snapshots, mut files) = (Vec::new(), Vec::new());
     for cluster in &capture.clusters {
         let mut kept = cluster.snapshots.good();
-        if let Some(newest) = kept.rfind(|it| store.disk().is_intact(&it.key.id, it.content.sha256).unwrap_or_default())
-        {
+        if let Some(newest) = kept.rfind(|it| store.is_intact(it)) {
             snapshots.push(backup::snapshot_input(sealer, cluster, newest)?);
-            files.push(store.disk().path(&newest.key.id)?);
+            files.push(store.path(&newest.key.id)?);
         }
     }
     Ok((backup::seal(&capture, sealer, index, recipient, snapshots)?, files))

@@ -36,7 +36,7 @@ pub mod testing;
 mod tests;
 
 pub use archive::{Archive, ArchiveInput, Pages, SnapshotInput};
-pub use contents::{Contents, Counts};
+pub use contents::{Counts, RawContents};
 pub use error::BackupError;
 pub use file::{BackupFile, EmbeddedFile, ExpectedSigner, reencrypt};
 pub use key::{BackupKey, Recipient};

@@ -6,11 +6,12 @@ use std::path::Path;
 use anyhow::{Context as _, bail};
 use muster_cli::args::RestoreArgs;
 use muster_consensus::{Consensus, Options, Peer};
-use muster_secrets::backup::{Contents, EmbeddedFile};
+use muster_secrets::backup::EmbeddedFile;
 use muster_secrets::seal::SealKey;
 use muster_state::State;
 use muster_storage::directory::DataDirectory;
 
+use super::Contents;
 use crate::fleet::restore;
 use crate::{
     clock::now_ms,
@@ -105,7 +106,7 @@ fn put_snapshots(config: &Config, state: &State, enclosed: &[EmbeddedFile]) {
         for snapshot in &cluster.snapshots.kept {
             let (id, content) = (&snapshot.key.id, &snapshot.content);
             let Some(found) = enclosed.iter().find(|it| it.sha256 == content.sha256) else { continue };
-            if let Err(err) = found.read_with(|from| store.disk().put(id, (content.bytes, content.sha256), from)) {
+            if let Err(err) = found.read_with(|from| store.put(id, (content.bytes, content.sha256), from)) {
                 tracing::error!(cluster = cluster.spec.name, %err, "failed to restore the cluster's etcd snapshot; keep the backup");
             }
         }
