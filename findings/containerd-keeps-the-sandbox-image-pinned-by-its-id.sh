@@ -11,6 +11,7 @@ set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf --one-file-system "$directory"' EXIT
 cd "$directory"
+# shellcheck disable=SC2016 # for apt-get
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
 mmdebstrap --quiet --variant=extract --include=containerd --keyring=/usr/share/keyrings/debian-archive-keyring.gpg trixie root "deb $mirror trixie main"
 

@@ -14,6 +14,7 @@ set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 cd "$folder"
+# shellcheck disable=SC2016 # for apt-get
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
 for release in bookworm trixie; do
   mmdebstrap --quiet --variant=apt --include=keepalived --keyring=/usr/share/keyrings/debian-archive-keyring.gpg "$release" "$release" "deb $mirror $release main"

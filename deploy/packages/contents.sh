@@ -1,4 +1,5 @@
-# contents.sh: defines the contents of each package and builds each format. Sourced by deploy/package.sh, which sets the variables.
+# shellcheck shell=bash disable=SC2154 # deploy/package.sh sets the variables
+# contents.sh: defines the contents of each package and builds each format. Sourced by deploy/package.sh.
 
 put() { # MODE FILE PATH: installs a file under $root
   install -D -m "$1" "$2" "$root/$3"

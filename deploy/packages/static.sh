@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # static.sh: builds static binaries for packages. Sourced by deploy/package.sh from the repository root.
 
 target=$(uname -m)-unknown-linux-gnu

@@ -5,13 +5,10 @@ as_user() { # USER COMMAND...: runs it with that user's kubeconfig
   node exec s1 env HOME="$WORK/$1" MUSTER_CONFIG="$WORK/$1/config.toml" "${@:2}"
 }
 has() { grep -F -- "$1" >/dev/null && echo there || echo "no $1"; } # TEXT: checks that standard input contains it
-until_written() { # FILE TEXT
-  for _ in $(seq 1200); do ! grep -qsF -- "$2" "$1" || return 0; sleep 0.2; done
-}
 node_page() { # NODE: prints its dashboard page
   local link site id
   node exec s1 systemd-run --quiet --unit dashboard --setenv HOME=/root -p "StandardOutput=file:$WORK/link.txt" muster dashboard
-  until_written "$WORK/link.txt" http://
+  retry 60 grep -F http:// "$WORK/link.txt"
   link=$(grep -om1 'http://[^ ]*' "$WORK/link.txt") id=$(muster get nodes "$1" -o name)
   site=${link%/*}
   node exec s1 curl -s -c "$WORK/cookies" -H "Origin: $site" -d "${link#*\?}" "$site/sign-in" >/dev/null
@@ -22,7 +19,7 @@ node_page() { # NODE: prints its dashboard page
 start_without_network_plugin() { # starts the agent of n1
   agent n1
   muster wait cluster/lab --for control-planes=1 --timeout 6m >"$WORK/wait.txt" 2>&1 & WAITING=$!
-  until_written "$WORK/wait.txt" 'cni plugin not initialized'
+  retry 240 grep -F 'cni plugin not initialized' "$WORK/wait.txt"
   cat "$WORK/wait.txt"
   check "wait says that a network plugin is missing" "$(has 'no network plugin runs on it' <"$WORK/wait.txt")" there
   check "the dashboard shows the fix" "$(node_page n1 | has 'kubectl apply -f PLUGIN.yaml')" there
@@ -38,21 +35,20 @@ set_up_kubectl() {
   muster user add ann --role viewer --to "$WORK/ann"
   as_user ann muster kubeconfig --ttl 15s
   # `view` has no rules until the controller manager has aggregated them, some seconds after its start.
-  for _ in $(seq 120); do ! as_user ann kubectl auth can-i list pods -A >/dev/null || break; sleep 0.5; done
+  retry 60 as_user ann kubectl auth can-i list pods -A
   check "a viewer can list Pods but not Secrets" \
     "$(for kind in pods secrets; do as_user ann kubectl auth can-i list $kind -A || true; done | xargs)" "yes no"
   check "revoking says how long kubectl works" "$(muster user revoke ann --yes | has 'still works in cluster lab')" there
 }
 
-# Prints the state of the manifests. Fails until they have been tried.
-manifests_outcome() { muster get clusters lab -o json | jq -er '.manifests.state | select(. == "Applied" or . == "Failed")'; }
+# Saves the state of the manifests as $WORK/outcome. Fails until they have been tried.
+manifests_outcome() { muster get clusters lab -o json | jq -er '.manifests.state | select(. == "Applied" or . == "Failed")' >"$WORK/outcome"; }
 install_network_plugin() {
-  local outcome
   sed "s|PAUSE_IMAGE|$(image pause)|" "$HERE/manifest-features.yaml" >"$WORK/plugin.yaml"
   echo '  manifests: [network-plugin.yaml, plugin.yaml]' >>"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml"
-  for _ in $(seq 600); do if outcome=$(manifests_outcome); then break; fi; sleep 0.1; done
-  check "the manifests were applied at the first try" "$outcome" Applied
+  RETRY_INTERVAL=0.1 retry 120 manifests_outcome
+  check "the manifests were applied at the first try" "$(<"$WORK/outcome")" Applied
   wait "$WAITING" || { muster describe cluster lab; kubectl -n plugin describe pods; false; }
   check "the Node is Ready once manifests have brought a plugin" "$(has 'Next: muster kubeconfig lab' <"$WORK/wait.txt")" there
   check "describe says so" "$(muster describe cluster lab | has 'network-plugin.yaml, plugin.yaml (10 objects): applied')" there
@@ -60,14 +56,11 @@ install_network_plugin() {
     "$(kubectl -n plugin get daemonset plugin -o jsonpath='{..secret.defaultMode}')" 256
 }
 
+first_certificate_status() { in_lab curl -sk --cert "$WORK/first.pem" -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/nodes; }
+is_viewer_refused() { ! as_user ann kubectl get pods >"$WORK/ann.txt" 2>&1; }
 check_kubectl_renewal() { # call after the first certificates have expired
-  local answer
-  for _ in $(seq 120); do
-    answer=$(in_lab curl -sk --cert "$WORK/first.pem" -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/nodes)
-    if [ "$answer" = 401 ] && ! as_user ann kubectl get pods >"$WORK/ann.txt" 2>&1; then break; fi
-    sleep 0.5
-  done
-  check "the first certificate has ended" "$answer" 401
+  check_eventually 90 "the first certificate has ended" 401 first_certificate_status
+  retry 60 is_viewer_refused || true
   check "kubectl still works" "$(as_user admin kubectl get node n1 -o name)" node/n1
   cat "$WORK/ann.txt"
   check "the revoked user's kubectl does not" "$(has 'it was revoked' <"$WORK/ann.txt")" there

@@ -26,7 +26,6 @@ SECTIONS=(init-settings cordons rotated-key pending-removal repair reboot newer-
 KEYS=/etc/kubernetes/encryption/config.yaml
 running_keys() { node exec n1 grep -oE 'name: [a-z]+' "$KEYS" | cut -d' ' -f2 | xargs; }
 rewrite_secrets() { kubectl get secrets -A -o json | kubectl replace -f -; }
-snapshot() { retry 120 take_snapshot; muster cluster snapshot list lab -o json | jq -r '.items[-1].number'; }
 restore() { muster cluster restore lab --snapshot "$1" --yes && forget_writes_since "$2"; } # NUMBER UNIX-TIME-BEFORE-THE-SNAPSHOT
 # Leaves the cluster with one key, so that each section can rotate it.
 keep_first_key() { rewrite_secrets; write_encryption "$(running_keys | cut -d' ' -f1)"; roll_out; }
@@ -36,7 +35,7 @@ test_init-settings() {
   local since=$EPOCHREALTIME before
   check "the kubelet has the flag" "$(flag_of n1 kubelet system-reserved)" memory=100Mi
   before=$(count RolloutStarted muster events || true)
-  restore "$(snapshot)" "$since"
+  restore "$(take_snapshot)" "$since"
   wait_until_ready
   check_consistently 15 "no rollout follows the restore" "$before" count RolloutStarted muster events
   check "the kubelet still has the flag" "$(flag_of n1 kubelet system-reserved)" memory=100Mi
@@ -44,7 +43,7 @@ test_init-settings() {
 
 test_cordons() {
   local since=$EPOCHREALTIME number
-  number=$(snapshot)
+  number=$(take_snapshot)
   muster node drain n4 --yes
   check_eventually 120 "the worker is cordoned" n4/n4 cordons
   restore "$number" "$since"
@@ -56,13 +55,14 @@ test_cordons() {
 
 test_rotated-key() {
   local since=$EPOCHREALTIME old number
-  old=$(use_one_key) number=$(snapshot)
+  old=$(use_one_key) number=$(take_snapshot)
   write_encryption rotated "$old"
   roll_out
   keep_first_key
   restore "$number" "$since"
   check "the Secret is readable" "$(secret before)" written-before
   check_fails "the file without the restored key is refused" apply_file --yes
+  check_output "key \"$old\" for secrets cannot be removed"
   write_encryption "$old"
   check_succeeds "the file that describes what runs is accepted" roll_out
   check "the configuration counts as applied" "$(condition ConfigurationApplied)" True/Applied
@@ -73,7 +73,7 @@ test_pending-removal() {
   old=$(use_one_key)
   write_encryption pending "$old"
   roll_out
-  number=$(snapshot)
+  number=$(take_snapshot)
   rewrite_secrets
   # The pause stands in for a closed maintenance window.
   muster cluster pause lab
@@ -134,6 +134,7 @@ test_newer-key() {
   check_consistently 45 "the API server keeps the key" "newer $old" running_keys
   write_encryption "$old"
   check_fails "the file from the backup is refused" apply_file --yes --overwrite-drift
+  check_output 'key "newer" for secrets cannot be removed'
   write_encryption newer "$old"
   check_succeeds "the current file is accepted" roll_out
   check "the configuration counts as applied" "$(condition ConfigurationApplied)" True/Applied
@@ -155,7 +156,7 @@ test_lost-machine() {
   app_container() { kubectl get pods -l app=app -o 'jsonpath={.items[*].status.containerStatuses[0].containerID}'; }
   kubectl rollout status deployment app --timeout 3m
   before=$(app_container)
-  snapshot
+  take_snapshot
   node down n1
   node up n1
   muster -q snippet shell | node exec n1 sh

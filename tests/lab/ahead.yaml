@@ -1,4 +1,4 @@
-# One machine has an agent. The others use join commands issued before it boots. Certificates also list 192.0.2.10, the later endpoint.
+# One machine has an agent. The others use join commands issued before it boots.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }
@@ -14,6 +14,4 @@ spec:
       nodes:
         - { name: n1, address: 192.0.2.11 }
   kubeadm:
-    cluster:
-      apiServer: { certSANs: [192.0.2.10] }
     kubelet: { serverTLSBootstrap: true }

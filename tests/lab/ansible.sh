@@ -35,6 +35,7 @@ for_each host s1 s2 s3
 section "a play that omits a server"
 capture play --limit 192.0.2.3
 check "the role refuses it" "$STATUS" 2
+check_output 'without --limit or serial'
 
 section "the first run"
 check_succeeds "the role installs three servers" play -v

@@ -12,8 +12,8 @@
 #   runtime-config       an unusable containerd configuration stops the installation until the pool allows its replacement
 #   packages             a plain machine joins with `software: packages`
 set -euo pipefail
-PLANE_COUNT=1 TO=1.34.3
-[ "${1:-}" != ha ] || { PLANE_COUNT=3; shift; }
+VARIANTS=(ha) PLANE_COUNT=1 TO=1.34.3
+[ "${1:-}" != "${VARIANTS[0]}" ] || { PLANE_COUNT=3; shift; }
 SECTIONS=(create damaged garbage-collection power-cut upgrade behind runtime-config packages)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
@@ -98,6 +98,7 @@ test_damaged() {
   overwrite <"$WORK/original"
   head -c 100M "$BUNDLE" >"$WORK/truncated.tar"
   check_fails "a truncated bundle is refused" muster bundle upload "$WORK/truncated.tar"
+  check_output 'has [0-9]+ bytes instead of [0-9]+'
   rm "$WORK/truncated.tar"
   check "no bundle is listed" "$(muster bundle list -o json | jq '.items | length')" 0
   for name in "${PLANES[@]}" n4; do check "$name is unchanged" "$(software "$name")" none; done

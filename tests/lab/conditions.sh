@@ -9,6 +9,11 @@
 #   rbac-deleted     Muster must restore its own RBAC
 #   quiet [MINUTES]  For 30 minutes by default, a healthy cluster must raise no problem and add no entry to the Raft log
 set -euo pipefail
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
+SECTIONS=(quorum-lost etcd-member-down etcd-near-quota etcd-no-space api-server-crash-loop endpoint-down schedulers-stopped
+  controller-managers-stopped dns-down node-deleted kubelet-stopped machine-off rbac-deleted)
+VARIANTS=(quiet)
 DETECTION_TIMEOUT=60 CLEARING_TIMEOUT=180 QUIET_MINUTES=30
 QUOTA_BYTES=$((64 * 1024 * 1024))
 # Kubernetes itself marks a Node NotReady only after node-monitor-grace-period plus node-monitor-period. That delays the condition, but
@@ -31,19 +36,20 @@ FAULTS=(
   "machine-off                 ;NodesReady False/NodeNotReady \[n4\]                   ;Silent: .*n4            ;$NODE_GRACE"
 )
 declare -A CONDITION CAUSE DELAY
-ALL=() CASES=()
+CASES=()
 for row in "${FAULTS[@]}"; do
+  # shellcheck disable=SC2001 # the pattern is a regular expression
   IFS=';' read -r name expected cause delay < <(sed 's/ *;/;/g' <<<"$row")
-  ALL+=("$name") CONDITION[$name]=$expected CAUSE[$name]=$cause DELAY[$name]=$delay
+  is_among "$name" "${SECTIONS[@]}" || die "SECTIONS lacks the case $name"
+  CONDITION[$name]=$expected CAUSE[$name]=$cause DELAY[$name]=$delay
 done
-ALL+=(rbac-deleted)
 while [ $# -gt 0 ]; do
-  [[ " ${ALL[*]} quiet " == *" $1 "* ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2; }
+  is_among "$1" "${SECTIONS[@]}" "${VARIANTS[@]}" || usage
   CASES+=("$1")
   if [[ $1 = quiet && ${2:-} =~ ^[1-9][0-9]*$ ]]; then QUIET_MINUTES=$2; shift; fi
   shift
 done
-[ "${#CASES[@]}" -gt 0 ] || CASES=("${ALL[@]}")
+[ "${#CASES[@]}" -gt 0 ] || CASES=("${SECTIONS[@]}")
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/upgrade/parts.sh
@@ -201,7 +207,7 @@ run_fault() { # CASE
 # Prints the RBAC objects of the leader and of joining nodes. Muster leaves deleted bindings of users deleted.
 rbac_objects() {
   kubectl get clusterroles,clusterrolebindings,roles,rolebindings,validatingadmissionpolicybindings -A -o json |
-    jq '.items |= map(select(.metadata.name | test("^muster[:-](link|worker|control-plane)")))'
+    jq '.items |= map(select(.metadata.name | test("^muster[:-](controller|worker|control-plane)")))'
 }
 muster_rbac() { rbac_objects | jq -r '.items[] | "\(.kind)/\(.metadata.name) \(.metadata.namespace)"' | sort; }
 has_more_installs() { [ "$(count RbacInstalled muster events)" -gt "$1" ] && echo yes; } # NUMBER
@@ -225,8 +231,9 @@ run_rbac-deleted() {
   wait_until_cleared rbac-deleted
 }
 
-# An idle fleet writes no periodic entries: state comparisons follow every 256th entry, a sweep needs something that has expired, and
-# drift checks and certificate renewals are daily. That leaves etcd snapshots, which this cluster has turned off.
+# An idle fleet writes no periodic entries: state comparisons follow every 256th entry, a sweep needs something that has expired, drift
+# checks and certificate renewals are daily, and etcd's revision is recorded every 90 minutes. That leaves etcd snapshots,
+# which this cluster has turned off.
 run_quiet() {
   local index last='' since=$SECONDS deadline=$((SECONDS + 180)) start checks=0 problems=0
   # Wait for the last entries of the joins, or of the previous case.
@@ -260,8 +267,9 @@ EDIT="/^    init:/d; /^    join:/d; /patches:/d
   s|^  admission:|  etcdSnapshots: false\n&|
   s|^      role: worker|&\n      taints: [\"muster.example/lab=yes:NoSchedule\"]|" cluster 3 1
 wait_until_healthy 120
+# EtcdDataIntact appears after the first probe of the data.
+check_eventually 60 "all 15 conditions of a healthy cluster are reported" 15 count . conditions
 conditions
-check "all 14 conditions of a healthy cluster are reported" "$(count . conditions)" 14
 
 for CASE in "${CASES[@]}"; do
   section "$CASE"

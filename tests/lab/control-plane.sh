@@ -5,6 +5,8 @@
 # K8S_LAB must be a directory built by prepare.sh (1.31 or later). Needs no root. Writes to $K8S_RUN/NAME (default: $K8S_LAB/run/NAME),
 # with kubeconfigs in kube/*.conf. K8S_ALGO selects the key algorithm. `control-plane-stop.sh NAME` stops it.
 set -euo pipefail
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
 NAME=$1 PORT=$2 ETCD=$(($2 + 1)) PEERS=$(($2 + 2)) MANAGER=$(($2 + 3))
 BIN=${K8S_LAB:?is a directory that prepare.sh has built}/bin RUN_DIR=${K8S_RUN:-$K8S_LAB/run}/$NAME
 PKI=$RUN_DIR/pki SETTINGS=$RUN_DIR/kubeadm.yaml
@@ -83,8 +85,7 @@ done
 sed -i "s#server: https://.*#server: https://127.0.0.1:$PORT#" "$RUN_DIR"/kube/*.conf
 etcd
 api_server
-for _ in $(seq 600); do ! ready || break; sleep 0.1; done
-ready || { tail -n 20 "$RUN_DIR/log/kube-apiserver.log" >&2; exit 1; }
+RETRY_INTERVAL=0.1 retry 120 ready || { tail -n 20 "$RUN_DIR/log/kube-apiserver.log" >&2; exit 1; }
 controller_manager
 create_join_objects >>"$RUN_DIR/log/kubeadm.log" 2>&1
 echo "export KUBECONFIG=$RUN_DIR/kube/admin.conf"

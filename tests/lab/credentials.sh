@@ -40,10 +40,9 @@ muster events | grep Csr || true
 check "all Nodes are Ready" "$(kubectl get nodes --no-headers | awk '$2 == "Ready"' | wc -l)" 5
 check "workers have the label that no kubelet may set" "$(kubectl get nodes -l node-role.kubernetes.io/worker -o name | wc -l)" 2
 check "workers have their pool's taint" "$(kubectl get nodes -o jsonpath='{.items[*].spec.taints[?(@.key=="muster.example/lab")].value}')" "yes yes"
-check "no Secret is left: no bootstrap token, no kubeadm-certs" "$(kubectl -n kube-system get secrets -o name | xargs)" ""
+check "no Secret is left: no bootstrap token, no kubeadm-certs" "$(count . kubectl -n kube-system get secrets -o name)" 0
 check_approvals
-check "cluster-info is closed to everybody" "$(in_lab curl -sk -o /dev/null -w '%{http_code}' \
-  https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info)" 403
+check "cluster-info is closed to everybody" "$(cluster_info)" 403
 etcd_members; muster etcd list lab
 section "the chain of a control plane and of a worker: hardware, key, token, request, Node"
 muster describe node n3; muster describe node n5

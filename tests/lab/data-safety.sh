@@ -23,7 +23,6 @@ probe_pods() { kubectl -n kube-system get pods -l muster/probe -o name; }
 started_probes() { kubectl -n kube-system get events --field-selector involvedObject.name=muster-probe-n4,reason=Started -o json | jq '[.items[].involvedObject.uid] | unique | length'; }
 ready_replicas() { kubectl get deployment app -o 'jsonpath={.status.readyReplicas}'; }
 snapshots() { muster cluster snapshot list lab -o json | jq -r ".items[] | select($1) | .number"; } # JQ-CONDITION
-snapshot() { retry 120 muster cluster snapshot take lab >&2; snapshots true | tail -n 1; }
 has_good_snapshot_after() { [ "$(snapshots '.suspect | not' | tail -n 1)" -gt "$1" ] && echo yes; } # NUMBER
 pauses() { cluster_field '[.maintenance.safetyPauses[]?.reason] | join(" ")'; }
 # Runs a script on n1 while its kubelet and etcd are stopped, and then reboots the machine.
@@ -38,6 +37,7 @@ check_paused() { # REASON LAST-GOOD-SNAPSHOT
   capture muster status
   check_output "last good snapshot is $2\b" 'muster cluster restore lab' 'muster cluster accept-data lab'
   check_fails "resume does not end the pause" muster cluster resume lab
+  check_output 'etcd holds other or older data'
   check "the cluster is paused" "$(pauses)" DataChanged
 }
 check_accepted() { # LAST-GOOD-SNAPSHOT
@@ -80,7 +80,7 @@ kind: ValidatingAdmissionPolicyBinding
 metadata: { name: no-probes }
 spec: { policyName: no-probes, validationActions: [Deny] }
 END
-  is_forbidden() { ! kubectl run muster-probe-test --image "$(image pause)" --dry-run=server; }
+  is_forbidden() { [[ $(kubectl run muster-probe-test --image "$(image pause)" --dry-run=server 2>&1) == *'probes are not allowed'* ]]; }
   retry 30 is_forbidden
   edit_spec 'pool("worker"; .kubelet.maxPods = 80)'
   check_succeeds "the rollout succeeds" roll_out
@@ -93,9 +93,9 @@ END
 
 test_pins() {
   local pinned
-  pinned=$(snapshot)
+  pinned=$(take_snapshot)
   muster cluster snapshot pin lab "$pinned"
-  for _ in {1..8}; do snapshot >/dev/null 2>&1; done
+  for _ in {1..8}; do take_snapshot >/dev/null; done
   check "newer snapshots were pruned" "$(($(snapshots "(.number | tonumber) > $pinned" | wc -l) < 8))" 1
   check "the pinned snapshot is kept" "$(snapshots '.pins == ["user"]')" "$pinned"
   check_succeeds "it can be unpinned" muster cluster snapshot unpin lab "$pinned"
@@ -107,7 +107,7 @@ test_older-data() {
   node exec n1 sh -ec 'pkill -STOP ^etcd; cp -a /var/lib/etcd/member /root/copy; pkill -CONT ^etcd'
   # The restarted control plane must not catch up with the lost revisions at once.
   seq 1500 | jq '{ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "lost-\(.)" } }' | kubectl create -f - >/dev/null
-  good=$(snapshot)
+  good=$(take_snapshot)
   change_etcd_data 'rm -r /var/lib/etcd/member; mv /root/copy /var/lib/etcd/member'
   check_paused OlderData "$good"
   check_accepted "$good"
@@ -121,7 +121,7 @@ test_older-data() {
 test_manual-restore() {
   local good since=$EPOCHREALTIME
   etcdctl snapshot save /root/etcd.db
-  good=$(snapshot)
+  good=$(take_snapshot)
   node exec n1 sh -c 'cat >/root/etcdutl; chmod +x /root/etcdutl' <"$K8S_LAB/bin/etcdutl"
   change_etcd_data '/root/etcdutl snapshot restore /root/etcd.db --data-dir /root/restored --name n1 --initial-cluster n1=https://192.0.2.11:2380 \
     --initial-advertise-peer-urls https://192.0.2.11:2380 --initial-cluster-token manual --bump-revision 1000000000 --mark-compacted
@@ -134,12 +134,12 @@ test_manual-restore() {
 
 test_empty-etcd() {
   local good suspect since=$EPOCHREALTIME
-  good=$(snapshot)
+  good=$(take_snapshot)
   muster cluster snapshot export lab "$WORK/good.tar"
   check "a snapshot knows the UID of kube-system" "$(tar --extract --to-stdout --file "$WORK/good.tar" snapshot.json | jq -r .identity.kubeSystemUid)" \
     "$(kubectl get namespace kube-system -o 'jsonpath={.metadata.uid}')"
   change_etcd_data 'mv /var/lib/etcd/member /root/lost-member'
-  suspect=$(snapshot)
+  suspect=$(take_snapshot)
   check_paused OtherData "$good"
   check_eventually 90 "the worker has no Node" False/NodeMissing condition NodesReady
   capture muster status
@@ -160,12 +160,12 @@ backed_up_bytes() { age --decrypt --identity "$WORK/backup.key" "$1" | tar --ext
 
 test_old-fleet() {
   local good since=$EPOCHREALTIME
-  good=$(snapshot)
+  good=$(take_snapshot)
   back_up_fleet
   muster cluster restore lab --snapshot "$good" --yes
   forget_writes_since "$since"
   restore_fleet n1 n4
-  snapshot
+  take_snapshot
   check "a new snapshot is good" "$(has_good_snapshot_after "$good")" yes
   check "the data counts as intact" "$(condition EtcdDataIntact)" True/Unchanged
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# empty-rack.sh [reused]: follows docs/provisioning/empty-rack.md, from a VM with an empty disk to a Ready worker. Requires root.
+# empty-rack.sh [empty|reused]: follows docs/provisioning/empty-rack.md, from a VM with an empty disk to a Ready worker. Requires root.
 # Packages: dnsmasq-base ipxe openssh-client ovmf qemu-system-x86, and those of deploy/image/build.sh.
 #
 # The control plane is a lab machine. The VM has UEFI, always tries the network first, and has a second disk with data. It boots through
@@ -10,14 +10,19 @@
 #   OS_IMAGE   a directory in which to keep the image, and the key for `ssh root@192.0.2.21`. Default: target/empty-rack
 #   ACCEL=kvm  if KVM can run the firmware. By default the VM is emulated
 set -euo pipefail
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
+VARIANTS=(empty reused)
 VARIANT=${1:-empty}
-[[ $VARIANT =~ ^(empty|reused)$ ]] || { echo "usage: $0 [reused]" >&2; exit 2; }
+is_among "$VARIANT" "${VARIANTS[@]}" || usage
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/bundle-helpers.sh
 . "$HERE/bundle-helpers.sh"
 OS_IMAGE=${OS_IMAGE:-$TOP/target/empty-rack} MAC_ADDRESS=52:54:00:00:00:21 VM_ADDRESS=192.0.2.21
 OVMF=/usr/share/OVMF
+# Polling takes CPU time from the emulated machine.
+RETRY_INTERVAL=2
 # With the features of `max`, the guest copies memory with instructions that QEMU emulates slowly.
 CPU=qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq
 
@@ -79,15 +84,6 @@ written_mib() { du -m "$WORK/system.disk" | cut -f1; }
 has_written() { [ "$(written_mib)" -ge "$1" ]; } # MIB
 console_count() { grep -ac -- "$1" "$WORK/console" || true; } # PATTERN
 
-# Waits for a condition, and ends the test with the end of the VM's console if it does not come.
-await() { # SECONDS DESCRIPTION COMMAND…
-  local start=$SECONDS
-  until "${@:3}" >/dev/null 2>&1; do
-    if [ $((SECONDS - start)) -ge "$1" ]; then tail -n 40 "$WORK/console" | cat -v >&2; die "timed out: $2"; fi
-    sleep 2
-  done
-  echo "ok: $2, after $((SECONDS - start)) s"
-}
 find_pending() { ID=$(muster get nodes --phase PendingApproval -o json | jq -er --arg address "$1" '.items[] | select(.facts.addresses | index($address)) | .id'); }
 approve() { muster node approve "$ID" --role "$1" --name "$2" --fingerprint "$(grep -aom1 'key=sha256:[0-9a-f]*' "$3" | cut -d= -f2)"; } # ROLE NAME LOG
 says() { muster describe node w1 -o json | grep -E -- "$1"; } # PATTERN
@@ -123,37 +119,37 @@ fi
 section "6. power the machines on, and approve them"
 create_vm
 power_on
-node exec n1 muster-agent install --server $SERVER_ADDRESS:9443 --ca-hash "$(muster -q snippet kernel-args | sed 's/.*muster.ca=//')"
-await 60 "the control plane waits for approval" find_pending 192.0.2.11
+node exec n1 muster-agent install --server $SERVER_ADDRESS:9443 --ca-hash "$(root_pin)"
+require 60 "the control plane waits for approval" find_pending 192.0.2.11
 node exec n1 journalctl --unit muster-agent >"$WORK/n1.log"
 approve control-plane n1 "$WORK/n1.log"
-await 900 "the VM boots from the network and waits for approval" find_pending $VM_ADDRESS
+require 900 "the VM boots from the network and waits for approval" find_pending $VM_ADDRESS
 check "it reports its disks and CPUs" "$(muster describe node "$ID" -o json | jq -c 'first(.. | .facts? // empty) | [.cpus, .disks[].serial]')" '[1,"DATA","SYSTEM"]'
-await 60 "its console shows its key" grep -a key=sha256: "$WORK/console"
+require 60 "its console shows its key" grep -a key=sha256: "$WORK/console"
 UNUSED_MIB=$(written_mib)
 approve worker w1 "$WORK/console"
 
 section "the installation needs one disk without data"
-await 120 "an ambiguous selector stops it, and lists both disks" says '2 disks match.*serial DATA.*serial SYSTEM'
+require 120 "an ambiguous selector stops it, and lists both disks" says '2 disks match.*serial DATA.*serial SYSTEM'
 apply_with_disk '{ serial: DATA }'
-await 300 "a disk with data stops it, and names the command for the consent" says 'muster node wipe-disk w1 DATA'
+require 300 "a disk with data stops it, and names the command for the consent" says 'muster node wipe-disk w1 DATA'
 check "nothing is written" "$(written_mib)" "$UNUSED_MIB"
 apply_with_disk '{ minSize: 10G }'
 if [ "$VARIANT" = reused ]; then
-  await 300 "the old file system stops it" says 'muster node wipe-disk w1 SYSTEM'
+  require 300 "the old file system stops it" says 'muster node wipe-disk w1 SYSTEM'
   muster node wipe-disk w1 SYSTEM --yes
 fi
 
 section "the power fails during the write"
-retry 600 has_written $((UNUSED_MIB + 100))
+RETRY_INTERVAL=0.5 retry 600 has_written $((UNUSED_MIB + 100))
 cut_power
 check "the disk is incomplete, with $(written_mib) MiB" "$(($(written_mib) < 1000))" 1
 power_on
-await 1200 "the VM installs again, and then its boot script selects the disk" grep -a 'boots from its disk' "$WORK/console"
+require 1200 "the VM installs again, and then its boot script selects the disk" grep -a 'boots from its disk' "$WORK/console"
 check "it resumed with its identity" "$(console_count 'resuming an interrupted installation')" 1
 
 section "the VM joins from its disk"
-await 1800 "the worker is Ready" is_ready w1
+require 1800 "the worker is Ready" is_ready w1
 kubectl get nodes -o wide
 muster wait "node/$ID" --for phase=Ready --timeout 2m
 check "Muster knows 2 machines" "$(muster get nodes -o json | jq '.items | length')" 2
@@ -161,7 +157,7 @@ check "the VM ran from memory twice, and then from its disk" "$(console_count 'C
 # shellcheck disable=SC2016 # for the VM's shell
 check "its root is on the selected disk" "$(vm 'lsblk -dno SERIAL "/dev/$(lsblk -no PKNAME "$(findmnt -no SOURCE /)")"')" SYSTEM
 check "its root fills the disk" "$(($(vm df --output=size -BG / | tr -dc 0-9) >= 11))" 1
-check "no unit has failed" "$(vm systemctl --failed --no-legend --plain)" ""
+check "no unit has failed" "$(vm systemctl --failed --no-legend --plain || echo unreachable)" ""
 kubectl run hello --image "$(tools_image)" --restart Never --overrides '{"spec":{"nodeName":"w1"}}' --command -- \
   curl --fail --max-time 10 --retry 30 --retry-delay 2 --retry-all-errors http://web.observer.svc.cluster.local
 check_eventually 400 "a Pod on it calls a Service by name" Succeeded kubectl get pod hello -o 'jsonpath={.status.phase}'

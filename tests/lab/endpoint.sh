@@ -41,6 +41,7 @@ expected_signature() { # TOKEN
   printf '%s.%s' "$header" "$(kubectl -n kube-public get configmap cluster-info -o 'jsonpath={.data.kubeconfig}' | base64url)" |
     openssl dgst -sha256 -hmac "${1#*.}" -binary | base64url
 }
+# shellcheck disable=SC2016 # for jq
 has_snapshot_after_rollout() { cluster_field '.maintenance.rollout.ended as $ended | any(.snapshots.items[]?; .taken >= $ended)'; }
 
 set_up() {
@@ -110,7 +111,7 @@ test_grow() {
   check_output "add $VIP to the API server's certificate" "check from each node that $NEW" "without drains: n1, n2" "restart kube-proxy" cluster-info
 
   apply_file --yes >"$WORK/apply.txt"
-  for name in n3 n4; do awk -v name="$name" '$1 == "#" && $2 == name { getline; print }' "$WORK/apply.txt" >"$WORK/line-$name"; done
+  for name in n3 n4; do save_agent_command "$name" <"$WORK/apply.txt"; done
   agents n3 n4
   check_eventually 60 "the new control planes wait for the rollout" yes describe_matches n3 "when the rollout of the endpoint"
   wait_until_ready 12m

@@ -12,23 +12,24 @@ set -euo pipefail
 hide() { sed -E 's/([a-z0-9]{6})[.:][a-z0-9]{16}/\1.…/; s/(certificate-key )[0-9a-f]*/\1…/; s/echo LS0[A-Za-z0-9+=\/]*/echo LS0…/'; }
 boot() { node up "$1"; }
 settings() { # LINE...: restarts the server with these lines under [discovery]
+  # shellcheck disable=SC2016 # for sed
   node exec s1 sed -i '/^\[discovery\]/,$d' /etc/muster/server.toml
   printf '%s\n' '[discovery]' 'port = 9447' "$@" | node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
   serve
-}
-join() { # NODE FILE: runs the join command unmodified in a POSIX shell
-  timeout "${3:-180}" "$HERE/node.sh" exec "$1" sh -s <<<"$(cat "$2")" 2>&1 | tail -"${4:-3}"
 }
 line() { # NODE ARGUMENT...
   local node=$1; shift
   muster join-command --cluster old --node-name "$node" "$@" >"$WORK/line-$node" 2>"$WORK/said-$node"
   hide <"$WORK/line-$node"; hide <"$WORK/said-$node"
 }
-fails() { # prints kubeadm's error for a join command that must fail
-  if join n3 "$WORK/line-wrong" 60 2 >"$WORK/wrong"; then echo 'it joined'; return 1; fi
-  hide <"$WORK/wrong"; rm "$WORK/wrong" "$WORK/line-wrong"
+join_n3() { run_join_command n3 "$WORK/line-wrong" 60 | hide; }
+check_join_fails() { # DESCRIPTION PATTERN
+  check_fails "$1" join_n3
+  check_output "$2"
+  rm "$WORK/line-wrong"
 }
 fetch() { in_lab curl -s --cacert "$WORK/root.crt" "$@"; }
+status_of() { fetch -o /dev/null -w '%{http_code}' "$1"; } # URL
 
 section "a cluster made by kubeadm init alone"
 for_each boot n1 n2 n3 n4
@@ -39,28 +40,28 @@ serve; settings
 muster cluster import old --kubeconfig "$WORK/admin.conf" --pki "$WORK/pki"
 with_lab_version "$HERE/https.yaml" >"$WORK/https.yaml"
 muster cluster apply -f "$WORK/https.yaml"
-for _ in $(seq 100); do muster cluster describe old | grep -q '^cluster-info: *closed' && break; sleep 0.2; done
-echo "cluster-info for everybody: HTTP $(node exec n1 curl -sk -o /dev/null -w '%{http_code}' \
-  https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info)"
-muster join-command --cluster old --node-name n2 2>&1 && { echo 'a join command that needs cluster-info was printed'; exit 1; }
+check_eventually 60 "cluster-info is closed" 403 cluster_info
+retry 60 count '^cluster-info: *closed' muster cluster describe old
+check_fails "no join command is printed that needs cluster-info" muster join-command --cluster old --node-name n2
+check_output 'cluster-info of cluster old is not public'
 
 section "what the server gives"
 muster server ca >"$WORK/root.crt"
 fetch -i https://$SERVER_ADDRESS:9447/discovery/v1/clusters/old | sed 's/\(authority-data: LS0\).*/\1…/'
-fetch -o /dev/null -w 'another cluster: HTTP %{http_code}\n' https://$SERVER_ADDRESS:9447/discovery/v1/clusters/prod
-fetch -o /dev/null -w 'a wrong token: HTTP %{http_code}\n' https://abcdef:0123456789abcdef@$SERVER_ADDRESS:9447/discovery/v1/clusters/old
+check "another cluster is not found" "$(status_of https://$SERVER_ADDRESS:9447/discovery/v1/clusters/prod)" 404
+check "a wrong token gets the same answer" "$(status_of https://abcdef:0123456789abcdef@$SERVER_ADDRESS:9447/discovery/v1/clusters/old)" 404
 
 section "a worker, with the fleet's root CA in its join command"
 line n2 --discovery https
-join n2 "$WORK/line-n2"
+run_join_command n2 "$WORK/line-n2" | tail -3
 
 section "a control plane, with the token embedded"
 line n3 --discovery https-embedded --role control-plane
 sed 's/\(https:\/\/[a-z0-9]*:\)[a-z0-9]*/\1wrongwrongwrong1/' "$WORK/line-n3" >"$WORK/line-wrong"
-echo "with another secret in it:"; fails
+check_join_fails "another secret is refused" 'muster: .*the join command has expired'
 sed 's/.*\(kubeadm join\)/\1/' "$WORK/line-n3" >"$WORK/line-wrong"
-echo "without the root:"; fails
-join n3 "$WORK/line-n3" 240 6
+check_join_fails "without the root CA, the server is not trusted" 'certificate signed by unknown authority'
+run_join_command n3 "$WORK/line-n3" | tail -6
 
 section "a worker, with a web certificate that its machine trusts"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=web-ca -keyout "$WORK/web-ca.key" -out "$WORK/web-ca.crt" 2>/dev/null
@@ -73,7 +74,7 @@ check_eventually 30 "Muster reaches the API" True/Connected condition APIAccess 
 node exec n4 tee -a /etc/hosts <<<"$SERVER_ADDRESS join.example.org" >/dev/null
 node exec n4 tee /etc/ssl/certs/web-ca.pem <"$WORK/web-ca.crt" >/dev/null
 line n4 --discovery https-embedded
-join n4 "$WORK/line-n4"
+run_join_command n4 "$WORK/line-n4" | tail -3
 
 section "check the cluster (read-only)"
 verify_cluster 2 2

@@ -17,7 +17,7 @@ node up n1; kubeadm_init; copy_credentials
 wait_for_observer
 proxy_server() { kubectl -n kube-system get configmap kube-proxy -o yaml | sed "s|server: https://.*|server: https://$1:6443|" | kubectl replace -f -; }
 proxy_server 127.0.0.1
-for _ in $(seq 60); do kubectl -n kube-system get pod kube-apiserver-n1 >/dev/null 2>&1 && break; sleep 1; done
+retry 90 kubectl -n kube-system get pod kube-apiserver-n1
 serve
 muster cluster import old --kubeconfig "$WORK/admin.conf" --pki "$WORK/ssl" 2>&1 | tee "$WORK/import.txt"
 check "it is for workers only" "$(count_in import.txt 'only workers can be added: its certificatesDir is /etc/kubernetes/ssl')" 1
@@ -49,12 +49,12 @@ apply "$WORK/old.yaml" n2
 agent n2
 printf 'name,pool,mac\ncalm-heron,worker,%s\n' "$(node exec n3 cat /sys/class/net/eth0/address)" >"$WORK/machines.csv"
 muster node import "$WORK/machines.csv"
-echo "muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $(muster snippet kernel-args | grep -o 'sha256:[0-9a-f]*' | head -n 1)" >"$WORK/line-n3"
+no_token n3
 agent n3
-for _ in $(seq 100); do muster get nodes | grep PendingApproval >/dev/null && break; sleep 0.3; done
+retry 60 waiting_id calm-heron
 muster node approve --matching --yes
 check_eventually 60 "swap keeps calm-heron from joining" 1 count '^calm-heron.*Preflight' muster get nodes
-retry 60 node exec s1 sh -c 'muster describe node calm-heron | grep "swapoff -a"'
+retry 60 describe_matches calm-heron 'swapoff -a'
 node exec n3 sh -c 'echo "Filename Type Size Used Priority" >/run/proc-swaps'
 muster wait cluster/old --for workers=2 --timeout 4m || { muster get nodes; exit 1; }
 

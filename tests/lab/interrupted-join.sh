@@ -8,20 +8,20 @@
 #
 # The endpoint is the address of n1. With three or more control planes, Muster must still warn before it stops that one.
 set -euo pipefail
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
+VARIANTS=(learner power-cut server kubeadm)
+for fault in "${@:-}"; do is_among "$fault" "${VARIANTS[@]}" || usage; done
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
-[ $# -gt 0 ] || die "name at least one fault: learner, power-cut, server or kubeadm"
 mapfile -t NODES < <(seq -f n%g $(($# + 1)))
 
 on_condition() { node exec "$NODE" timeout 240 sh -c "until $1; do sleep 0.02; done; ${2:-}"; } # CONDITION [COMMAND]
-voters() { etcd_members 2>/dev/null | grep -c 'started.*false' || true; }
-members() { echo "$(voters) of $(count https etcd_members)"; }
+is_voter() { is_among "$NODE" "$(members)"; }
 wait_for_promotion() {
   on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ]'
-  for _ in $(seq 2000); do [ "$(voters)" != "${NODE#n}" ] || return 0; sleep 0.05; done
-  return 1
+  RETRY_INTERVAL=0.05 retry 240 is_voter
 }
-member_id() { etcd_members | awk -v name="$NODE" '$6 == name { print $2 }'; }
 
 cat >"$WORK/given.yaml" <<END
 apiVersion: muster/v1
@@ -50,7 +50,7 @@ for fault; do
   learner) on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ]' 'systemctl kill --signal KILL muster-agent' ;;
   power-cut)
     wait_for_promotion
-    member=$(member_id)
+    member=$(member_id "$NODE")
     # Whether they reach the disk in time is a race, so the test forces the worse outcome.
     node exec "$NODE" sh -c 'cd /var/lib/kubelet/pki && truncate --size 0 kubelet.crt kubelet.key && sync kubelet.crt kubelet.key'
     node off "$NODE"
@@ -59,19 +59,18 @@ for fault; do
   server)
     on_condition 'pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
     kill_server
-    member=$(member_id)
+    member=$(member_id "$NODE")
     on_condition '! pgrep -f "[s]kip-phases=preflight,control" >/dev/null'
     serve
     ;;
   kubeadm)
     # The last step takes about a second, so the trigger must be in place before the promotion.
     on_condition '[ -e /etc/kubernetes/manifests/etcd.yaml ] && pkill -f "^/usr/bin/kubeadm join --config.*skip-phases=preflight"'
-    member=$(member_id)
+    member=$(member_id "$NODE")
     ;;
-  *) die "unknown fault $fault" ;;
   esac
   muster wait cluster/lab --for "control-planes=${NODE#n}" --timeout 6m
-  [ -z "$member" ] || check "the promoted member is still the same" "$(member_id)" "$member"
+  [ -z "$member" ] || check "the promoted member is still the same" "$(member_id "$NODE")" "$member"
   [ "$fault" != kubeadm ] || check "the failed step was resumed" "$(count "StepFailed +$NODE.*a retry resumes the step" muster events)" 1
 done
 muster events | grep -E 'Warning|JoinStarted|Retried' || true
@@ -105,7 +104,7 @@ wait_until_healthy 120
 section "a user resets all machines"
 for ((left = $#; left > 0; left--)); do
   reset_machine "${NODES[left]}"
-  check "the member of ${NODES[left]} was removed first" "$(members)" "$left of $left"
+  check "the member of ${NODES[left]} was removed first" "$(members)" "${NODES[*]:0:left}"
   check "its data is deleted" "$(node exec "${NODES[left]}" ls -A /var/lib/etcd)" ""
 done
 check "the last member is not reset" "$(reset_machine n1 2>&1 | grep -c 'last one.*--force')" 1

@@ -15,8 +15,8 @@ CONTROL_PLANE=n1
 # Background processes of the test, which end with it.
 BACKGROUND=()
 
-die() { echo "error: $*" >&2; exit 1; }
-section() { printf '\n== %s %s\n' "$(date +%T)" "$*"; }
+# shellcheck source=tests/common.sh
+. "$TOP/tests/common.sh"
 
 # --- Checks
 
@@ -38,14 +38,15 @@ check_consistently() { # SECONDS DESCRIPTION EXPECTED COMMAND…
 # Runs a command without a terminal, prints its output and saves it as $WORK/output. Sets STATUS to its exit code.
 capture() { STATUS=0; "$@" </dev/null >"$WORK/output" 2>&1 || STATUS=$?; sed 's/^/  | /' "$WORK/output"; } # COMMAND…
 check_succeeds() { capture "${@:2}"; check "$1" "exit code $STATUS" "exit code 0"; }                       # DESCRIPTION COMMAND…
-# A usage error, an unreachable server or a timeout does not count as a failure.
+# A usage error, an unreachable server or a timeout does not count as a failure. Follow it with `check_output`, to check the reason.
 check_fails() { capture "${@:2}"; check "$1" "exit code ${STATUS/#[134]/1, 3 or 4}" "exit code 1, 3 or 4"; } # DESCRIPTION COMMAND…
 # Checks that each regular expression matches a line of the last captured output.
 check_output() { local pattern; for pattern; do check "it prints /$pattern/" "$(grep -qE -- "$pattern" "$WORK/output" && echo yes)" yes; done; }
-# Repeats a command until it succeeds.
-retry() { # SECONDS COMMAND…
-  local deadline=$((SECONDS + $1))
-  until "${@:2}" >/dev/null 2>&1; do [ $SECONDS -lt $deadline ] || { echo "timed out: ${*:2}" >&2; return 1; }; sleep 0.5; done
+# Like `retry`, for a condition that the rest of the test needs. Ends the test if it times out.
+require() { # SECONDS DESCRIPTION COMMAND…
+  local start=$SECONDS
+  retry "$1" "${@:3}" || die "$2: not after $1 s"
+  echo "ok: $2, after $((SECONDS - start)) s"
 }
 # Prints the number of matching lines, or nothing if the command fails.
 count() { local output; output=$("${@:2}") && grep -cE -- "$1" <<<"$output"; } # PATTERN COMMAND…
@@ -74,7 +75,7 @@ for_each() { # FUNCTION ARGUMENT…
 build_packages() {
   local cache stamp
   cache=$(dirname "$K8S_LAB")/packages
-  stamp=$(cd "$TOP" && find "$BIN"/muster{,-agent} deploy -type f -printf '%p %s %T@\n' | sort | sha256sum | cut -c1-16)
+  stamp=$(cd "$TOP" && find "$BIN"/muster{,-agent} deploy -type f -printf '%f %s %T@\n' | sort | sha256sum | cut -c1-16)
   mkdir -p "$cache"
   (
     flock 7
@@ -142,7 +143,6 @@ add_servers() {
   for id in 2 3; do retry 60 muster server promote "$id"; done
   retry 90 has_three_voters
 }
-has_three_voters() { [ "$(muster server list -o json | jq '[.items[] | select(.state == "Leader" or .state == "Follower")] | length')" = 3 ]; }
 # Prints the value of a metric without labels. Fails if the server does not answer.
 metric() { in_lab curl -sf -m 3 "http://192.0.2.$((${1#s} + 1)):9080/metrics" | awk -v name="$2" '$1 == name { print $2 }'; } # SERVER NAME
 # Prints the leader's host, such as s2. Fails if no server leads.
@@ -178,12 +178,11 @@ apply() { # FILE NODE…
   local name
   with_lab_version "$1" | sed ${APPROVAL:+-e '/csrApproval:/d' -e "s/^    version:.*/&\n    csrApproval: $APPROVAL/"} -e '' >"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml" >"$WORK/apply.txt"
-  for name in "${@:2}"; do
-    awk -v name="$name" '$1 == "#" && $2 == name { getline; print }' "$WORK/apply.txt" >"$WORK/line-$name"
-    grep -q muster-agent "$WORK/line-$name"
-  done
+  for name in "${@:2}"; do save_agent_command "$name" <"$WORK/apply.txt"; done
   grep -o 'mst-[a-z0-9]*-[a-z0-9]*' "$WORK/apply.txt" >>"$WORK/tokens.txt" || true
 }
+# Reads the output of `muster cluster apply`, and saves the agent's command for a node.
+save_agent_command() { awk -v name="$1" '$1 == "#" && $2 == name { getline; print }' >"$WORK/line-$1"; grep -q muster-agent "$WORK/line-$1"; } # NODE
 # Prints a cluster file for the lab's version. A test that upgrades the cluster sets $TO to the target version, such as 1.35.6.
 with_lab_version() { # FILE
   local minor
@@ -208,6 +207,14 @@ new_token() { # MACHINE POOL [NODE-NAME]
   muster token create --cluster lab --pool "$2" --node "${3:-$1}" 2>&1 | grep -m1 -o 'echo mst-.*' >"$WORK/line-$1"
   grep -o 'mst-[a-z0-9]*-[a-z0-9]*' "$WORK/line-$1" >>"$WORK/tokens.txt"
 }
+root_pin() { muster -q snippet kernel-args | grep -o 'muster.ca=sha256:[0-9a-f]*' | cut -d= -f2; }
+# Saves the agent's command without a token, so that the machine waits for approval.
+no_token() { echo "muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $(root_pin)" >"$WORK/line-$1"; } # MACHINE
+# Prints the ID of the machine with this host name that waits for approval. Fails if there is none.
+waiting_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and .facts.hostname == $host) | .id'; } # HOST
+describe_matches() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
+# Runs a command that `muster join-command` has printed, unmodified in a POSIX shell.
+run_join_command() { timeout "${3:-300}" "$HERE/node.sh" exec "$1" sh -s <"$2" 2>&1; } # NODE FILE [SECONDS]
 token_id() { grep -oE '(--token |"token":")[a-z0-9]+' "$1" | grep -oE '[a-z0-9]+$'; } # FILE with a join command
 redacted() { sed 's/\(--token [a-z0-9]*\|"token":"[a-z0-9]*\)\.[a-z0-9]*/\1.…/; s/\("certificateKey":"\)[0-9a-f]*/\1…/' "$@"; }
 
@@ -234,7 +241,29 @@ etcdctl() {
     --cert "$pki/healthcheck-client.crt" --key "$pki/healthcheck-client.key" "$@"
 }
 etcd_members() { etcdctl member list -w table; }
+# Prints the names of etcd's voters, and "learner" for each other member.
+members() { etcdctl member list | awk -F', ' '{ print $2 == "started" && $6 == "false" ? $3 : "learner" }' | sort | xargs; }
+member_id() { etcdctl member list | awk -F', ' -v name="$1" '$3 == name { print $1 }' | grep .; } # NODE
+# Prints the HTTP status of an anonymous request for cluster-info.
+cluster_info() { in_lab curl -sk -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info; }
+# Prints the number of CAs in a kubeconfig.
+authorities() { # [FILE [NODE]]
+  node exec "${2:-n1}" sed -n 's/.*certificate-authority-data: //p' "/etc/kubernetes/${1:-admin.conf}" | base64 -d | grep -c BEGIN
+}
+add_second_ca() { # NODE FILE…
+  # shellcheck disable=SC2016 # for the machine's shell
+  node exec "$1" sh -c 'cd /etc/kubernetes
+    sed -i "s|certificate-authority-data: .*|certificate-authority-data: $(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)|" "$@"' add-ca "${@:2}"
+}
 wait_for_ready_nodes() { check_eventually 180 "$1 Nodes are Ready" "$1" count ' Ready' kubectl get nodes --no-headers; } # NUMBER
+# Checks that a removal has left nothing of the cluster on a machine.
+check_clean() { # NODE
+  check "$1 has no files of the cluster" \
+    "$(count . node exec "$1" sh -c 'find /etc/kubernetes /var/lib/etcd /var/lib/cni -type f ! -name .kubelet-keep 2>/dev/null; :')" 0
+  check "$1 runs nothing of the cluster" \
+    "$(count . node exec "$1" sh -c 'pgrep -l ^etcd; pgrep -l ^kube-; pgrep -l ^keepalived; systemctl is-active kubelet | grep -x active; :')" 0
+  check "$1 has no bridge, Pod route or virtual IP" "$(count "cni0|10\.244\.${VIRTUAL_IP:+|$VIRTUAL_IP}" node exec "$1" sh -c 'ip -o address; ip route')" 0
+}
 check_approvals() {
   # Pending requests have no reason. There may be no requests at all, because Muster issues a kubelet's first certificate itself.
   local reasons; reasons=$(kubectl get csr -o jsonpath='{.items[*].status.conditions[*].reason}')

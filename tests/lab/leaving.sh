@@ -36,9 +36,12 @@ install_network_plugin
 
 section "remove the control plane, and undo the removal"
 MADE=$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')
-check "without --force it stays" "$(muster node remove n1 --forget --yes >&2 || echo $?)" 4
+capture muster node remove n1 --forget --yes
+check "without --force it stays" "$STATUS" 4
+check_output --force
 muster node remove n1 --forget --yes --force
-for _ in $(seq 300); do NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve') && break; sleep 0.2; done
+find_undo_command() { NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve'); }
+retry 90 find_undo_command
 $NEXT
 # Two side effects of every upgrade. upgrade-by-hand.sh tests a complete upgrade.
 kubectl create clusterrolebinding kubeadm:node-autoapprove-bootstrap --group=system:bootstrappers:kubeadm:default-node-token \
@@ -46,8 +49,8 @@ kubectl create clusterrolebinding kubeadm:node-autoapprove-bootstrap --group=sys
 node exec n1 kubeadm upgrade node phase kubelet-config >/dev/null
 agent n3
 muster wait cluster/lab --for control-planes=1,workers=1 --timeout 4m
-for _ in $(seq 60); do TOLD=$(muster events | grep -c 'DriftCorrected.*autoapprove-bootstrap.*back since') && break; sleep 1; done
-check "a binding that an upgrade has brought back is deleted, with an event" "$TOLD" 1
+check_eventually 90 "a binding that an upgrade has brought back is deleted, with an event" 1 \
+  count 'DriftCorrected.*autoapprove-bootstrap.*back since' muster events
 check "a worker joins the same cluster" "$(kubectl get namespace kube-system -o jsonpath='{.metadata.uid}')" "$MADE"
 check_approvals
 check_kubectl_renewal

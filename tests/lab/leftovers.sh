@@ -14,17 +14,13 @@ set -euo pipefail
 # shellcheck source=tests/lab/access.sh
 . "$HERE/access.sh"
 MANIFESTS=/etc/kubernetes/manifests PKI=/var/lib/kubelet/pki
-waits_for() { # NODE WORD: checks that its join is blocked with a message that contains WORD
+is_held() { # NODE WORD: prints "held" if its join is blocked with a message that contains WORD
   local said
-  for _ in $(seq 300); do
-    said=$(muster describe node "$1" 2>/dev/null | grep -E '^(Phase|Message):' | tr '\n' ' ')
-    [[ $said != *Preflight*$2* ]] || { echo held; return; }
-    [[ $said != *Joining* && $said != *Preparing* ]] || break
-    sleep 0.2
-  done
-  echo "$said"
+  said=$(muster describe node "$1" | grep -E '^(Phase|Message):' | tr '\n' ' ')
+  if [[ $said == *Preflight*$2* ]]; then echo held; else echo "$said"; fi
 }
 lease_renew_time() { kubectl -n kube-node-lease get lease "$1" -o jsonpath='{.spec.renewTime}'; } # NODE
+has_renewed_lease() { local now; now=$(lease_renew_time "$1") && [ "$now" != "$2" ] && echo yes; }      # NODE PREVIOUS-TIME
 
 section "four machines, two of them with files from an earlier installation"
 machines n1 n2 n3 n4
@@ -44,21 +40,19 @@ node exec n4 sh -c "mkdir -p /etc/default /etc/kubernetes/pki; echo image >/etc/
 agents n2 n3 n4
 
 section "what they say"
-check "a copy of a static Pod blocks the join" "$(waits_for n2 etcd.yaml.bak)" held
-check "a certificate of an earlier cluster blocks the join" "$(waits_for n3 kubelet-client-current.pem)" held
+check_eventually 90 "a copy of a static Pod blocks the join" held is_held n2 etcd.yaml.bak
+check_eventually 90 "a certificate of an earlier cluster blocks the join" held is_held n3 kubelet-client-current.pem
 # These findings arrive with the second report, which uses the cluster's settings.
-forwarding_findings() { muster describe node n2 | grep -c 'ip_forward contents are not set to 1.*blocks the join' || true; }
-for _ in $(seq 300); do [ "$(forwarding_findings)" = 0 ] || break; sleep 0.2; done
-check "kubeadm's own checks have run" "$(forwarding_findings)" 1
-check "neither has got a secret" "$(muster events | grep -cE 'SecretsReleased +n[23]' || true)" 0
+check_eventually 90 "kubeadm's own checks have run" 1 count 'ip_forward contents are not set to 1.*blocks the join' muster describe node n2
+check "neither has got a secret" "$(count 'SecretsReleased +n[23]' muster events)" 0
 
 section "a kubelet does not start"
 # kubeadm would wait four minutes for it.
+# shellcheck disable=SC2016 # for the machine's shell
 node exec n4 timeout 120 sh -c 'until [ -e /var/lib/kubelet/config.yaml ]; do sleep 0.1; done
   until journalctl -u kubelet --since "@$(stat -c %.6Y /var/lib/kubelet/config.yaml)" | grep -q no-such-flag; do sleep 0.3; done; rm /etc/default/kubelet
   kill "$(pgrep -f "^/usr/bin/kubeadm join --config")"'
-for _ in $(seq 300); do muster events | grep -qE 'StepFailed +n4' && break; sleep 0.2; done
-check "the failure has the kubelet's own error" "$(muster events | grep -cE 'StepFailed +n4.*log of kubelet: .*unknown flag: --no-such-flag')" 1
+check_eventually 90 "the failure has the kubelet's own error" 1 count 'StepFailed +n4.*log of kubelet: .*unknown flag: --no-such-flag' muster events
 check "a file of the image outlives the reset" "$(node exec n4 cat /etc/kubernetes/pki/oidc-ca.crt)" image
 
 section "clean the machines"
@@ -75,6 +69,5 @@ node exec n4 sh -c "systemctl stop muster-agent kubelet; : >$PKI/kubelet-client-
   ln -sf $PKI/kubelet-client-2027-01-01-00-00-00.pem $PKI/kubelet-client-current.pem; systemctl start kubelet"
 BEFORE=$(lease_renew_time n4)
 node exec n4 systemctl start muster-agent
-for _ in $(seq 300); do [ "$(lease_renew_time n4)" = "$BEFORE" ] || break; sleep 0.2; done
-check "its kubelet is back" "$([ "$(lease_renew_time n4)" = "$BEFORE" ] && echo 'as silent as before' || echo back)" back
+check_eventually 90 "its kubelet is back" yes has_renewed_lease n4 "$BEFORE"
 verify_cluster 2 2

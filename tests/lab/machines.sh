@@ -41,12 +41,8 @@ section "two machines with one UUID"
 agent n2
 muster wait node/n2 --for phase=Ready --timeout 3m
 agent n3
-for _ in $(seq 300); do
-  WAITING=$(muster get nodes -o json | python3 -c 'import json,sys
-print(*[n["id"] for n in json.load(sys.stdin)["items"] if n["phase"] == "PendingApproval"])')
-  [ -n "$WAITING" ] && break; sleep 0.2
-done
-muster node approve "$WAITING" --yes --alongside
+retry 90 waiting_id n3
+muster node approve "$(waiting_id n3)" --yes --alongside
 muster wait cluster/lab --for control-planes=1,workers=2 --timeout 3m
 
 section "check the cluster"

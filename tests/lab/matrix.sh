@@ -1,11 +1,18 @@
 #!/bin/bash
 # matrix.sh VERSION [STEP…]: injects each fault at each step of a join, a removal and a restore, on real Kubernetes. Requires root.
+# matrix.sh --list [VERSION [STEP…]]: prints those cells as VERSION STEP.FAULT. Without a version, it prints the whole matrix.
 #
 # A cell passes if the node becomes Ready, or is gone, without a command, the cluster ends with a quorum and every acknowledged write, and no node is
 # locked. Results are in $LAB_RESULTS/matrix/VERSION/STEP.FAULT, by default below target/lab. A cell that has passed is not run again,
 # so delete its file to repeat it. $FAULTS selects faults.
 set -euo pipefail
-HERE=$(cd "$(dirname "$0")" && pwd) VERSION=${1:?name a Kubernetes version, such as 1.34.3}
+HERE=$(cd "$(dirname "$0")" && pwd) LIST=''
+# shellcheck source=tests/common.sh
+. "$HERE/../common.sh"
+[ "${1:-}" != --list ] || { LIST=yes; shift; }
+if [ -n "$LIST" ] && [ $# = 0 ]; then "$0" --list 1.33.4; exec "$0" --list 1.34.3; fi
+[ $# -gt 0 ] || usage
+VERSION=$1
 RESULTS=${LAB_RESULTS:-$HERE/../../target/lab}/matrix/$VERSION
 FAULTS=${FAULTS:-agent-killed agent-restarted kubelet-restarted power-cut servers-down}
 # All of kubeadm's timeouts, in seconds.
@@ -27,26 +34,28 @@ declare -A TRIGGER=(
   [restore-stop]='[ ! -e /etc/kubernetes/manifests/etcd.yaml ]'
   [restore-start]='ls /var/lib/muster-restore/*/begun /etc/kubernetes/admin.conf'
 )
-if [ $# -gt 1 ]; then STEPS=("${@:2}")
-elif [[ $VERSION == 1.33.* ]]; then STEPS=(join-prepare join-learner join-voter join-finish)
-else STEPS=(init-start init-configure join-prepare join-learner join-voter join-finish worker remove-stop remove-reset restore-prepare restore-stop restore-start); fi
+# kubeadm 1.33 differs only in how a control plane joins.
+STEPS=("${@:2}")
+[ $# -gt 1 ] || mapfile -t STEPS < <(printf '%s\n' "${!TRIGGER[@]}" | grep "^$([[ $VERSION != 1.33.* ]] || echo join-)" | sort)
+CELLS=()
+for step in "${STEPS[@]}"; do
+  [ -n "${TRIGGER[$step]:-}" ] || die "unknown step $step; the steps are: ${!TRIGGER[*]}"
+  for fault in $FAULTS; do CELLS+=("$step.$fault"); done
+done
+if [ -n "$LIST" ]; then printf '%s\n' "${CELLS[@]/#/$VERSION }"; exit; fi
 mkdir -p "$RESULTS"
 RESULTS=$(realpath "$RESULTS")
 has_passed() { grep -qs ^passed "$RESULTS/$1"; } # CELL
 
 # Runs cells in a separate lab until one fails or uses the cluster up, and then continues in a new lab.
 if [ -z "${MATRIX_CELLS:-}" ]; then
-  cells=()
-  for step in "${STEPS[@]}"; do
-    [ -n "${TRIGGER[$step]:-}" ] || { echo "error: unknown step $step; the steps are: ${!TRIGGER[*]}" >&2; exit 2; }
-    for fault in $FAULTS; do cells+=("$step.$fault"); has_passed "$step.$fault" || rm -f "$RESULTS/$step.$fault"; done
-  done
-  while pending=(); for cell in "${cells[@]}"; do [ -e "$RESULTS/$cell" ] || pending+=("$cell"); done; [ "${#pending[@]}" -gt 0 ]; do
+  for cell in "${CELLS[@]}"; do has_passed "$cell" || rm -f "$RESULTS/$cell"; done
+  while pending=(); for cell in "${CELLS[@]}"; do [ -e "$RESULTS/$cell" ] || pending+=("$cell"); done; [ "${#pending[@]}" -gt 0 ]; do
     MATRIX_CELLS=${pending[*]} K8S_LAB=$HERE/../../target/lab/$VERSION "$HERE/apart.sh" "$HERE/matrix.sh" "$VERSION" || true
     [ -e "$RESULTS/${pending[0]}" ] || echo "failed: the lab did not start" >"$RESULTS/${pending[0]}"
   done
   status=0
-  for cell in "${cells[@]}"; do printf '%-34s %s\n' "$cell" "$(<"$RESULTS/$cell")"; has_passed "$cell" || status=1; done
+  for cell in "${CELLS[@]}"; do printf '%-34s %s\n' "$cell" "$(<"$RESULTS/$cell")"; has_passed "$cell" || status=1; done
   exit $status
 fi
 
@@ -95,12 +104,10 @@ inject() { # MACHINE FAULT
   esac
 }
 
-# Prints the node's phase once it needs no more waiting.
-final_phase() { # NODE
-  local deadline=$((SECONDS + 480)) phase
-  until phase=$(muster get nodes "$1" -o json | jq -r '(.items[0] // .) | .phase + (if .phase == "Failed" and any(..; .retryAt?) then " (retrying)" else "" end)') &&
-    [[ $phase =~ ^(Ready|Failed|Locked)$ ]] || [ $SECONDS -ge $deadline ]; do sleep 2; done
-  echo "$phase"
+# Sets PHASE to the node's phase. Succeeds once it needs no more waiting.
+has_final_phase() { # NODE
+  PHASE=$(muster get nodes "$1" -o json | jq -r '(.items[0] // .) | .phase + (if .phase == "Failed" and any(..; .retryAt?) then " (retrying)" else "" end)') &&
+    [[ $PHASE =~ ^(Ready|Failed|Locked)$ ]]
 }
 
 removal_result() { # NODE
@@ -179,16 +186,16 @@ for cell in $MATRIX_CELLS; do
   if [[ $step == remove-* ]]; then
     expected=gone
     check_eventually 300 "the removal ends" gone removal_result "$name"
-    phase=$(removal_result "$name")
+    PHASE=$(removal_result "$name")
     # The agent's preflight checks run kubeadm and the kubelet briefly.
     check_eventually 30 "the machine is clean" "" node exec "$host" sh -c 'find /etc/kubernetes /etc/cni/net.d /var/lib/etcd -type f ! -name .kubelet-keep; pgrep -l "^(etcd|kube-)"; systemctl is-active kubelet | grep -x active'
   else
-    phase=$(final_phase "$name")
+    RETRY_INTERVAL=2 retry 480 has_final_phase "$name" || true
   fi
   duration=$((SECONDS - start))
   muster events | grep -E "Warning.*$name" || true
   check "no node was locked" "$(count NodeLocked muster events)" 0
-  check "the node is $expected" "$phase" "$expected"
+  check "the node is $expected" "$PHASE" "$expected"
   [ ! -e "$WORK/failed" ] || exit 1
   verify_cluster "${size[@]}"
   [ ! -e "$WORK/failed" ] || exit 1

@@ -30,7 +30,7 @@ boot_empty() { # NODE: boots the same lab machine with an empty disk
   MAC=52:54:00:00:00:1${1#n} machine "$1"
 }
 request_approval() { # NODE: starts its agent without a token, waits until it is pending, and sets ID
-  node exec "$1" muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash "$(muster -q snippet kernel-args | sed 's/.*muster.ca=//')" \
+  node exec "$1" muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash "$(root_pin)" \
     </dev/null >"$WORK/agent-$1.log" 2>&1 &
   wait_until_pending "192.0.2.1${1#n}"
 }
@@ -39,13 +39,9 @@ nodes() { # FIELD CONDITION: prints FIELD of the nodes that match a Python expre
 for n in json.load(sys.stdin)["items"]:
     if eval(sys.argv[2], {}, {"n": n, "phase": n.get("phase"), "name": n.get("name")}): print(n.get(sys.argv[1], ""))' "$1" "$2"
 }
-until_true() { # SECONDS COMMAND…
-  local end=$(( $(date +%s) + $1 )); shift
-  until "$@"; do [ "$(date +%s)" -lt "$end" ] || { echo "it never came: $*"; muster get nodes; return 1; }; done
-}
 is_pending() { ID=$(nodes id "phase == 'PendingApproval' and '$1' in n['facts']['addresses']"); [ -n "$ID" ]; }
-wait_until_pending() { until_true 900 is_pending "$1"; } # ADDRESS
-is_disconnected() { [ "$(nodes connected "n['id'] == '$1'")" != True ]; }
+wait_until_pending() { require 900 "$1 waits for approval" is_pending "$1"; } # ADDRESS
+is_disconnected() { [ "$(nodes id "n['id'] == '$1' and not n.get('connected')")" = "$1" ]; }
 is_in() { [ "$(nodes phase "name == '$1'")" = "$2" ]; }
 has_members() { [ "$(etcd_members | grep -c :2380)" = "$1" ]; }
 run_logged() { echo "\$ $*"; "$@" 2>&1; } # prints the command, then runs it
@@ -74,7 +70,7 @@ run_logged muster node approve "$ID" --role control-plane --fingerprint "$(key "
 run_logged muster wait "node/$ID" --for phase=Ready
 
 section "a machine without a disk"
-wait_until_pending 192.0.2.21; until_true 60 key "$WORK/console" >"$WORK/key"
+wait_until_pending 192.0.2.21; retry 60 key "$WORK/console"
 echo "it waits $(( $(date +%s) - START )) s after power on"; START=$(date +%s)
 run_logged muster get nodes
 run_logged muster node approve "$ID" --role worker --fingerprint "$(key "$WORK/console")"
@@ -84,7 +80,7 @@ kubectl get nodes -o wide
 
 section "it loses power, and comes back with empty memory"
 kill -KILL "$MACHINE"; wait "$MACHINE" 2>/dev/null || true; START=$(date +%s)
-until_true 60 is_disconnected "$ID"; echo "its agent counted as attached for $(( $(date +%s) - START )) s"
+retry 60 is_disconnected "$ID"; echo "its agent counted as attached for $(( $(date +%s) - START )) s"
 power_on; wait_until_pending 192.0.2.21; START=$(date +%s)
 run_logged muster node approve --returned --yes
 run_logged muster wait "node/$ID" --for phase=Ready
@@ -94,12 +90,12 @@ kubectl get nodes
 section "a second control plane loses power before its turn at etcd"
 boot_empty n2; request_approval n2
 run_logged muster node approve "$ID" --role control-plane --name cp2 --fingerprint "$(key "$WORK/agent-n2.log")"
-until_true 60 is_in cp2 Preparing; node down n2
+RETRY_INTERVAL=0 retry 60 is_in cp2 Preparing; node down n2
 boot_empty n2; request_approval n2
 printed
 
 section "and again, when etcd has a learner for it"
-until_true 120 has_members 2; node down n2
+RETRY_INTERVAL=0 retry 120 has_members 2; node down n2
 etcd_members
 boot_empty n2; request_approval n2
 check_eventually 30 "Muster lists the learner" 1 count learner muster etcd list prod
@@ -107,5 +103,5 @@ run_logged muster node remove cp2 --forget --yes
 printed
 run_logged muster wait "node/$ID" --for phase=Ready --timeout 5m
 kubectl get nodes; etcd_members
-check "etcd has two voters" "$(etcd_members | grep -c ' started .* false')" 2
+check "etcd has two voters" "$(count ' started .* false' etcd_members)" 2
 verify_cluster 2 1

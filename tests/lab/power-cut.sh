@@ -11,10 +11,9 @@ WORKERS=(n2 n3 n4)
 . "$(dirname "$0")/lab.sh"
 command -v swtpm >/dev/null || die "swtpm is missing: apt-get install swtpm"
 
-boots() { # NODE [LINE]: boots with an empty disk and the same TPM. The agent runs LINE, or starts without a token
+boots() { # NODE: boots with an empty disk and the same TPM
   MAC=52:54:00:00:00:1${1#n} machine "$1"
   attach_tpm "$1"
-  echo "${2:-muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $PIN}" >"$WORK/line-$1"
   agent "$1"
 }
 records() { muster get nodes -o json | python3 -c 'import json,sys
@@ -24,16 +23,12 @@ all_ready() {
   muster wait cluster/lab --for control-planes=1,workers=3 --timeout "${PATIENCE:-8m}" && return
   muster get nodes -o wide; muster events | tail -40; exit 1
 }
-have_labels() {
-  for _ in $(seq 60); do [ "$(kubectl get nodes -l node-role.kubernetes.io/worker,rack=r7 -o name | wc -l)" != 3 ] || break; sleep 1; done
-  check "the workers have their pool's labels" "$(kubectl get nodes -l node-role.kubernetes.io/worker,rack=r7 -o name | wc -l)" 3
-}
+have_labels() { check_eventually 60 "the workers have their pool's labels" 3 count . kubectl get nodes -l node-role.kubernetes.io/worker,rack=r7 -o name; }
 
 machine n1; serve
 apply "$HERE/power-cut.yaml" n1 "${WORKERS[@]}" >/dev/null
-PIN=$(grep -om1 'sha256:[0-9a-f]*' "$WORK/line-n1")
 agent n1
-for n in "${WORKERS[@]}"; do boots "$n" "$(cat "$WORK/line-$n")"; done
+for n in "${WORKERS[@]}"; do boots "$n"; done
 all_ready; have_labels
 kubectl label node n2 by=hand; kubectl cordon n3
 RECORDS=$(records) UIDS=$(node_field metadata.uid n2 n3) BOOTS=$(node_field status.nodeInfo.bootID)
@@ -47,8 +42,8 @@ for n in "${WORKERS[@]}"; do node down "$n"; done
 section "and comes back"
 START=$(date +%s)
 node on n1
-for n in "${WORKERS[@]}"; do boots "$n"; done
-for _ in $(seq 180); do [ "$(muster events | grep -c NodeResumed)" != 3 ] || break; sleep 1; done
+for n in "${WORKERS[@]}"; do no_token "$n"; boots "$n"; done
+check_eventually 180 "all workers resume with their device keys" 3 count NodeResumed muster events
 muster status | grep -A2 'rejoining' || true
 all_ready
 echo "all Ready $(( $(date +%s) - START )) s after power on"

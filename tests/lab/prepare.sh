@@ -1,10 +1,9 @@
 #!/bin/bash
 # prepare.sh [--mirror] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
+# prepare.sh --tool NAME…: downloads programs that only some tests need.
 #
 #   debian/           Debian with systemd and containerd
 #   tools/            the registry, CoreDNS and two versions of etcd
-#   grpcurl/          a gRPC client that is independent of Muster
-#   seaweedfs/        an S3 server, which s3.sh runs
 #   registry/         the storage of the lab's container registry
 #   VERSION/bin/      Kubernetes, etcd and containerd binaries
 #   VERSION/apt/      an apt repository with kubeadm, kubelet and kubectl
@@ -17,6 +16,11 @@
 #   runtime/          containerd in two versions, runc and CNI plugins, in the layout of their GitHub releases
 #   VERSION/mirror/   those, crictl and the Kubernetes binaries, in the layout of github.com and dl.k8s.io
 #
+# The tools are:
+#
+#   grpcurl/          a gRPC client that is independent of Muster
+#   seaweedfs/        an S3 server, which s3.sh runs
+#
 # Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, and etcd from Debian.
 # Binaries in $PROGRAMS/VERSION/ replace them: all seven of Kubernetes, etcd, or etcdutl.
 # A stage is skipped if it was built from the same recipe.
@@ -24,6 +28,8 @@ set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd)
 mkdir -p "$TOP/target/lab"
 LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=tests/common.sh
+. "$TOP/tests/common.sh"
 # shellcheck source=tests/lab/prepare/debian.sh
 . "$PARTS/debian.sh"
 # shellcheck source=tests/lab/prepare/conda-forge.sh
@@ -35,8 +41,6 @@ HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq
   openssl procps python3 python3-yaml skopeo)
 MACHINE_PACKAGES=systemd,systemd-sysv,dbus,procps,iproute2,iptables,conntrack,ethtool,socat,curl,ca-certificates,openssl,sudo
 MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server,keepalived
-
-die() { echo "error: $*" >&2; exit 1; }
 
 # Runs a command, and shows its output only if it fails.
 logged() { # ERROR COMMAND…
@@ -69,19 +73,6 @@ stage() { # NAME FUNCTION INPUT…
 }
 digest() { (cd "$PARTS" && find "$@" -type f -print0 | sort -z | xargs -0 sha256sum | sha256sum); } # PATH…
 built() { (cd "$LAB" && stat -c %Y "${@/%/.recipe}"); }                                              # STAGE…
-
-install_host_packages() {
-  local package missing=()
-  command -v micromamba >/dev/null || HOST_PACKAGES+=(python3-venv)
-  for package in "${HOST_PACKAGES[@]}"; do
-    [ "$(dpkg-query -Wf '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
-  done
-  [ "${#missing[@]}" -gt 0 ] || return 0
-  echo "installing ${missing[*]}" >&2
-  logged "apt-get update failed" apt-get update
-  DEBIAN_FRONTEND=noninteractive logged "cannot install ${missing[*]}" \
-    apt-get -o DPkg::Lock::Timeout=600 install --yes --no-install-recommends "${missing[@]}"
-}
 
 build_debian() {
   mmdebstrap --mode=root --variant=apt --keyring="$KEYRING" --include="$MACHINE_PACKAGES" --dpkgopt=force-unsafe-io \
@@ -258,9 +249,12 @@ build_plain() {
   : >etc/apt/sources.list
 }
 
-MIRROR=''
-[ "${1:-}" != --mirror ] || { MIRROR=yes; shift; }
-[ $# -gt 0 ] || die "name a Kubernetes version, such as: $0 1.34.3"
+MIRROR='' TOOL=''
+case ${1:-} in
+--mirror) MIRROR=yes; shift ;;
+--tool) TOOL=yes; shift ;;
+esac
+[ $# -gt 0 ] || usage
 [ "$(id -u)" = 0 ] || die "the lab requires root: sudo $0 $*"
 { [ "$(uname -m)" = x86_64 ] && [ -e /etc/debian_version ]; } || die "the lab requires Debian on x86_64"
 [ -z "${PROGRAMS:-}" ] || [ -d "$PROGRAMS" ] || die "PROGRAMS is not a directory: $PROGRAMS"
@@ -270,11 +264,14 @@ unset PROGRAMS
 umask 022
 exec 9>"$LAB/lock"
 flock 9
-install_host_packages
+command -v micromamba >/dev/null || HOST_PACKAGES+=(python3-venv)
+install_packages "${HOST_PACKAGES[@]}"
+if [ -n "$TOOL" ]; then
+  for name; do is_among "$name" grpcurl seaweedfs || usage; stage "$name" "build_$name"; done
+  exit
+fi
 stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"
 stage tools build_tools "$RELEASE" "$NEXT_RELEASE"
-stage grpcurl build_grpcurl
-stage seaweedfs build_seaweedfs
 for VERSION in "${@#v}"; do
   stage_binaries
   stage "$VERSION/apt" build_apt "$(built "$VERSION/bin")" "$(digest packages)"

@@ -12,15 +12,12 @@ SECTIONS=(worker replace scale)
 . "$(dirname "$0")/lab.sh"
 VIRTUAL_IP=192.0.2.100
 
-members() { etcdctl member list | awk -F', ' '{ print $3 }' | sort | xargs; }
 control_planes() { kubectl get nodes -l node-role.kubernetes.io/control-plane -o name | cut -d/ -f2 | sort | xargs; }
 api_endpoints() { kubectl get endpointslice kubernetes -o json | jq -r '.endpoints[].addresses[0] | "n" + .[-1:]' | sort | xargs; }
 # Omits n3 once it is destroyed: nodes keep advertising to a former peer that was not reset.
 keepalived_peers() { node exec "$1" cat /etc/muster/virtual-ip/keepalived.conf | grep -oE '192\.0\.2\.1[1-9]\b' | sed 's/.*\(.\)$/n\1/' |
   grep -vx "$([ -e /run/muster-lab/n3 ] || echo n3)" | sort -u | xargs; }
 etcd_leader() { etcdctl endpoint status --cluster | awk -F', ' '$5 == "true" { print "n" substr($1, length($1) - 5, 1) }'; }
-member_id() { etcdctl member list | awk -F', ' -v name="$1" '$3 == name { print $1 }'; }
-waiting_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[] | select(.phase == "PendingApproval" and .facts.hostname == $host) | .id'; }
 pod_cidr() { kubectl get node "$1" -o jsonpath='{.spec.podCIDR}'; }
 join_control_plane() { machine "$1"; new_token "$1" cp; agent "$1"; }
 
@@ -31,11 +28,6 @@ check_control_planes() { # NODE…
   check_eventually 60 "the kubernetes Service leads to $*" "$*" api_endpoints
   check_eventually 60 "keepalived knows only $*" "$*" keepalived_peers "$1"
   check "the Secret can be read" "$(kubectl get secret kept -o jsonpath='{.data.value}' | base64 -d)" plain-text
-}
-check_clean() { # NODE
-  check "$1 has no files of the cluster" "$(node exec "$1" sh -c 'find /etc/kubernetes /var/lib/etcd /var/lib/cni -type f ! -name .kubelet-keep 2>/dev/null; :')" ""
-  check "$1 runs nothing of the cluster" "$(node exec "$1" sh -c 'pgrep -l ^etcd; pgrep -l ^kube-; pgrep -l ^keepalived; systemctl is-active kubelet | grep -x active' || true)" ""
-  check "$1 has no bridge, Pod route or virtual IP" "$(count "cni0|10\.244\.|$VIRTUAL_IP" node exec "$1" sh -c 'ip -o address; ip route')" 0
 }
 
 test_worker() {

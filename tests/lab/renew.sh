@@ -12,7 +12,8 @@ NODES=(n1 n2 n3) LIFETIME=${1:-30m}
 LIFE=$((${LIFETIME%m} * 60))
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
-works() { local what=$1; shift; check "$what" "$(retry 90 "$@" && echo yes || "$@" 2>&1 | tail -n 3)" yes; }
+# Checks that a command succeeds within 90 s.
+works() { retry 90 "${@:2}" || true; check_succeeds "$@"; } # DESCRIPTION COMMAND…
 renewed() { [ "$(muster events | grep -c 'renew-certificates) completed')" -ge "$1" ]; } # NUMBER of renewals so far
 pid() { node exec "$1" pgrep -f "^[^ ]*$2[^ ]* --" || true; }                          # NODE PROGRAM
 pids() { for n in "${NODES[@]}"; do for program; do pid "$n" "$program"; done; done | xargs; }
@@ -33,7 +34,6 @@ peer_serves() { # NODE
   [ "$(in_lab sh -c "openssl s_client -connect 192.0.2.1${1#n}:2380 </dev/null 2>/dev/null | openssl x509 -noout -serial")" = \
     "$(node exec "$1" openssl x509 -noout -serial -in /etc/kubernetes/pki/etcd/peer.crt)" ]
 }
-authorities() { node exec n2 sh -c 'sed -n "s/.*certificate-authority-data: //p" /etc/kubernetes/admin.conf | base64 -d'; }
 check_round() { # NODE…: checks a round of renewals. These nodes have a running API server
   all_certificates >"$WORK/now"
   check "all $(wc -l <"$WORK/now") certificates are new" "$(awk -v old="$LAST_END" '$1 <= old' "$WORK/now" | wc -l)" 0
@@ -43,15 +43,15 @@ check_round() { # NODE…: checks a round of renewals. These nodes have a runnin
     works "$n: etcd serves the new one" serves "$n" 2379 etcd/server.crt
     works "$n: etcd serves the new one to its peers" peer_serves "$n"
   done
-  check "a kubeconfig has kept its second CA" "$(authorities | grep -c BEGIN)" 2
+  check "a kubeconfig has kept its second CA" "$(authorities admin.conf n2)" 2
   OLD_END=$LAST_END LAST_END=$(tail -n 1 "$WORK/now" | cut -d' ' -f1)
 }
 own_api() { local n=$1; shift; node exec "$n" kubectl --kubeconfig /etc/kubernetes/admin.conf --server "https://192.0.2.1${n#n}:6443" "$@"; }
 leads() { # LEASE: its holder has renewed it within the last seconds
   [ $(($(date +%s) - $(date +%s -d "$(kubectl -n kube-system get lease "$1" -o jsonpath='{.spec.renewTime}')"))) -lt 10 ]
 }
-no_refusals() { # NODE: of its controller manager and scheduler
-  ! node exec "$1" sh -c 'cat /var/log/pods/kube-system_kube-[cs]*/*/*.log' | grep -q Unauthorized
+refusals() { # NODE: of its controller manager and scheduler
+  count Unauthorized node exec "$1" sh -c 'cat /var/log/pods/kube-system_kube-[cs]*/*/*.log'
 }
 
 machines "${NODES[@]}"
@@ -65,9 +65,7 @@ muster wait cluster/lab --for control-planes=3 --timeout 10m
 section "a second CA in a kubeconfig"
 wait_for_observer
 OBSERVED_SINCE=$EPOCHREALTIME
-# shellcheck disable=SC2016 # for the machine's shell
-node exec n2 sh -c 'cd /etc/kubernetes
-  sed -i "s|certificate-authority-data: .*|certificate-authority-data: $(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)|" admin.conf'
+add_second_ca n2 admin.conf
 LAST_END=$(all_certificates | tail -n 1 | cut -d' ' -f1) STEADY=$(pids etcd kube-apiserver)
 
 for round in 1 2; do
@@ -87,7 +85,7 @@ for round in 1 2; do
   for n in "${NODES[@]}"; do
     works "$n: admin.conf is accepted, and the API server writes to etcd" own_api "$n" annotate --overwrite namespace default "seen=$n"
     works "$n: the kubelet accepts the API server" own_api "$n" get --raw "/api/v1/nodes/$n/proxy/healthz"
-    check "$n: controller manager and scheduler were never refused" "$(no_refusals "$n" && echo yes)" yes
+    check "$n: controller manager and scheduler were never refused" "$(refusals "$n")" 0
   done
   works "a controller manager leads" leads kube-controller-manager
   works "a scheduler leads" leads kube-scheduler
@@ -98,17 +96,16 @@ check "no kubelet still has a certificate from the agent: the first one has rene
 
 section "the API server of n3 is down"
 node exec n3 mv /etc/kubernetes/manifests/kube-apiserver.yaml /root/
-is_reported_down() { muster describe node n3 | grep -q 'Not running.*kube-apiserver'; }
-retry 180 is_reported_down
-check "without --force the others wait" "$(muster cluster renew lab --timeout 10m 2>&1 | tee "$WORK/held" | grep -c '^error.*n3 is down')" 1
-cat "$WORK/held"
+retry 180 describe_matches n3 'Not running.*kube-apiserver'
+check_fails "without --force the others wait" muster cluster renew lab --timeout 10m
+check_output '^error.*n3 is down'
 muster cluster renew lab --force --timeout 15m
 check_round n1 n2
 node exec n3 mv /root/kube-apiserver.yaml /etc/kubernetes/manifests/
 works "n3: the API server is back with the new one" serves n3 6443 apiserver.crt
 
 check_longest_outage api 6 "$OBSERVED_SINCE"
-check "no renewal has failed" "$(muster events | grep -c 'renew-certificates) failed' || true)" 0
+check "no renewal has failed" "$(count 'renew-certificates\) failed' muster events)" 0
 muster job list | grep -E 'KIND|renew-certificates'
 muster cluster describe lab | sed -n '/^Certificates of/,+4p'
 

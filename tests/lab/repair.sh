@@ -10,11 +10,9 @@ NODES=(n1 n2 n3)
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 
-await() { # WHAT COMMAND: until it prints something
-  for _ in $(seq 900); do
-    [ -n "$(eval "$2" 2>/dev/null)" ] && { echo "$(date +%T) $1"; return 0; }; sleep 0.2
-  done
-  echo "has not come: $1"; muster get nodes -o wide; muster etcd list lab; muster events | tail -30; return 1
+# Sets DEAD to the machine whose member has not started.
+find_unstarted_learner() {
+  DEAD=$(etcdctl member list | awk -F', ' '$2 == "unstarted" { split($4, at, /[.:]/); sub("1", "n", at[5]); print at[5] }' | grep .)
 }
 
 machines "${NODES[@]}"
@@ -25,12 +23,8 @@ muster wait cluster/lab --for control-planes=1 --timeout 4m
 
 section "two more, and the one that joins etcd first is destroyed while its member is a learner that never ran"
 agent n2; agent n3
-DEAD=''
-for _ in $(seq 3000); do
-  DEAD=$(etcdctl member list 2>/dev/null | awk -F', ' '$2 == "unstarted" { split($4, at, /[.:]/); sub("1", "n", at[5]); print at[5] }')
-  [ -z "$DEAD" ] || break
-done
-[ -n "$DEAD" ]; node down "$DEAD"
+RETRY_INTERVAL=0 retry 240 find_unstarted_learner
+node down "$DEAD"
 OTHER=n2; [ "$DEAD" = n2 ] && OTHER=n3
 etcdctl member list
 echo "$DEAD is destroyed; $OTHER waits"
@@ -38,30 +32,30 @@ muster describe node "$OTHER" | grep -E '^(Phase|Message)'
 check "the learner is still there" "$(etcdctl member list | grep -c unstarted)" 1
 muster node remove "$DEAD" --reason "its machine is gone" -y
 muster wait cluster/lab --for control-planes=2 --timeout 5m
-check "two members vote, and nothing else is in etcd" "$(etcdctl member list | awk -F', ' '$2 == "started" && $6 == "false"' | wc -l) $(etcdctl member list | wc -l)" "2 2"
+check "two members vote, and nothing else is in etcd" "$(members)" "n1 $OTHER"
 muster events | grep -iE 'etcd|lock' | tail -8
 
 section "the machine comes back with nothing on its disk"
 machine "$DEAD"; new_token "$DEAD" cp; agent "$DEAD"
 muster wait cluster/lab --for control-planes=3 --timeout 5m
-check "three members vote" "$(etcdctl member list | awk -F', ' '$2 == "started" && $6 == "false"' | wc -l)" 3
+check "three members vote" "$(members)" "n1 n2 n3"
 muster etcd list lab
 
 section "a voter is destroyed, and its machine is reinstalled: same hardware, other keys"
 ADDRESS_OF_N2=$(node exec n2 cat /sys/class/net/eth0/address); node down n2
-await "etcd is seen without it" "muster etcd list lab | grep -i 'n2.*no'"
+check_eventually 180 "its member is reported as down" 1 count '^EtcdMembersReady False/MemberDown \[n2\]' conditions
 MAC=$ADDRESS_OF_N2 machine n2; new_token n2 cp; agent n2
-await "it waits for a user" "muster get nodes 2>&1 | grep 'is not responding'"
-muster get nodes
-ID=$(muster get nodes -o json | python3 -c 'import json,sys
-print(next(n["id"] for n in json.load(sys.stdin)["items"] if n.get("phase")=="PendingApproval"))')
+require 180 "it waits for a user" waiting_id n2
+hints() { muster get nodes 2>&1; }
+require 180 "Muster says why" count 'is not responding' hints
+ID=$(waiting_id n2)
 check_fails "approval alone is refused" muster node approve "$ID" --pool cp --name n2 --replace -y
 check_output 'muster node replace n2'
 # The Node stays Ready for about a minute.
 retry 120 muster node replace n2 --with "$ID" --name n2 --powered-off --dry-run
 muster node replace n2 --with "$ID" --name n2 --powered-off --reason "its machine was reinstalled" -y
 muster wait cluster/lab --for control-planes=3 --timeout 6m
-check "three members vote, and no old one is left" "$(etcdctl member list | awk -F', ' '$2 == "started" && $6 == "false"' | wc -l) $(etcdctl member list | wc -l)" "3 3"
+check "three members vote, and no old one is left" "$(members)" "n1 n2 n3"
 muster etcd list lab; muster get nodes -o wide
 verify_cluster 3 0
 

@@ -1,8 +1,6 @@
 # shellcheck shell=bash
 # Sourced after lab.sh and upgrade/configuration.sh by tests that restore a cluster.
 
-VIRTUAL_IP=192.0.2.100
-
 # Forms a cluster of these control planes and the worker n4, with an encrypted Secret and a Pod. $SPEC is a filter for `edit_spec`.
 set_up_cluster() { # CONTROL-PLANE…
   local name
@@ -31,7 +29,11 @@ set_up_cluster() { # CONTROL-PLANE…
 
 container_of_pod() { node exec n4 sh -c 'ls /var/log/pods/default_stays_*/stays'; kubectl get pod stays -o jsonpath='{.status.containerStatuses[0].containerID}'; }
 secret() { kubectl get secret "$1" -o jsonpath='{.data.word}' | base64 -d; } # NAME
-take_snapshot() { muster cluster snapshot take lab -o json | jq -r '(.items[0] // .).number'; }
+# Prints the number of a new snapshot. It retries, because a scheduled snapshot or a restart of etcd can be in the way.
+take_snapshot() {
+  try_snapshot() { muster cluster snapshot take lab -o json >"$WORK/snapshot.json"; }
+  retry 120 try_snapshot && jq -er '(.items[0] // .).number' "$WORK/snapshot.json"
+}
 
 # Prints the ID of the machine with this host name that awaits approval. Records from a backup have that phase too, but also a name.
 pending_id() { # HOST

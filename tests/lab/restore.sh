@@ -20,9 +20,11 @@ SECTIONS=(refusals quorum_lost again rejoined old_members all_destroyed site_los
 . "$HERE/virtual-ip-helpers.sh"
 # shellcheck source=tests/lab/restore-helpers.sh
 . "$HERE/restore-helpers.sh"
+VIRTUAL_IP=192.0.2.100
+! is_selected site_lost || "$HERE/prepare.sh" --tool seaweedfs
 
 # Boots an empty machine, whose agent then waits for approval.
-empty_machine() { machine "$1"; cp "$WORK/line-without-token" "$WORK/line-$1"; agent "$1"; retry 60 pending_id "$1"; }
+empty_machine() { machine "$1"; no_token "$1"; agent "$1"; retry 60 pending_id "$1"; }
 pending_ids() { local host; for host; do pending_id "$host"; done | paste -sd,; }
 destroy() { node down "$1"; }
 rotate_key_by_hand() { # NODE
@@ -40,6 +42,7 @@ test_refusals() {
   file=$(node exec s1 sh -c 'ls -t /var/lib/muster/etcd-snapshots/* | head -n 1')
   node exec s1 truncate --size=-4096 "$file"
   check_fails "a truncated snapshot is refused" muster cluster restore lab --snapshot "$number" --yes
+  check_output "no reachable server has an intact copy of snapshot $number\b"
   check "etcd was not touched" "$(node exec n1 pgrep -f -- '--listen-peer-urls=')" "$etcd"
 }
 
@@ -153,7 +156,7 @@ test_site_lost() {
     "$bucket" "$(muster backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
     node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
   since=$EPOCHREALTIME
-  retry 60 take_snapshot
+  take_snapshot
   retry 120 muster backup now
   for host in /run/muster-lab/n[1236]; do hosts+=("${host##*/}"); done
   for_each destroy s1 "${hosts[@]}"
@@ -175,6 +178,5 @@ test_site_lost() {
 }
 
 set_up_cluster n1 n2 n3
-echo "muster-agent run --server $SERVER_ADDRESS:9443 --ca-hash $(muster snippet kernel-args | grep -o 'sha256:[0-9a-f]*' | head -n 1)" >"$WORK/line-without-token"
 run_sections
 touch "$WORK/verified"

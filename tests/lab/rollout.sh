@@ -9,12 +9,12 @@
 #   upgrade        Three control planes are upgraded, by default from 1.33.4 to 1.34.3. `upgrade.sh race` compares the time.
 #   single         The same upgrade with one control plane.
 set -euo pipefail
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
+VARIANTS=(configuration upgrade single)
 VARIANT=${1:-}
-case $VARIANT in
-configuration) ;;
-upgrade | single) FROM=${2:-1.33.4} TO=${3:-1.34.3}; K8S_LAB=$(dirname "$0")/../../target/lab/$FROM ;;
-*) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2 ;;
-esac
+is_among "$VARIANT" "${VARIANTS[@]}" || usage
+[ "$VARIANT" = configuration ] || { FROM=${2:-1.33.4} TO=${3:-1.34.3}; K8S_LAB=$(dirname "$0")/../../target/lab/$FROM; }
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/upgrade/parts.sh

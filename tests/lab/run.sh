@@ -56,7 +56,7 @@ serial() { node exec n2 sh -c 'openssl s_client -connect 127.0.0.1:6443 </dev/nu
 SERIAL=$(serial)
 muster job submit renew-certificates n2
 kill "$WATCHER" # A kubeadm join command has its token as an argument.
-node exec n5 bash -s <<<"$(cat "$WORK/join-line")" 2>&1 | tail -4
+run_join_command n5 "$WORK/join-line" | tail -4
 
 section "check the cluster (read-only)"
 wait_for_ready_nodes 5

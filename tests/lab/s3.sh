@@ -11,7 +11,7 @@
 set -euo pipefail
 [ $# = 2 ] || { echo "Usage: $0 ADDRESS DIRECTORY" >&2; exit 2; }
 weed=$(realpath -m "$(dirname "$0")/../../target/lab/seaweedfs/weed")
-[ -x "$weed" ] || { echo "error: $weed is missing; run tests/run prepare" >&2; exit 1; }
+[ -x "$weed" ] || { echo "error: $weed is missing; run: tests/lab/prepare.sh --tool seaweedfs" >&2; exit 1; }
 umask 077
 mkdir -p "$2/data"
 cd "$2"

@@ -2,7 +2,9 @@
 # Sourced before lab.sh by tests whose sections share one cluster. The test first lists their names in SECTIONS. Its arguments
 # select sections; the default is all of them.
 
-for name; do [[ " ${SECTIONS[*]} " == *" $name "* ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2; }; done
+# shellcheck source=tests/common.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
+for name; do is_among "$name" "${SECTIONS[@]}" || usage; done
 SELECTED=" ${*:-${SECTIONS[*]}} "
 is_selected() { [[ $SELECTED == *" $1 "* ]]; } # SECTION
 

@@ -45,15 +45,14 @@ muster server list
 for n in 2 3; do muster server approve $n --yes --fingerprint "$(muster describe server $n | grep -om1 'sha256:[0-9a-f]\{64\}')"; done
 learners() { [ "$(muster server list | grep -c Learner)" = 2 ]; }
 retry 300 learners
-muster server promote 2; muster server promote 3
-voters() { [ "$(muster server list | grep -cE 'Leader|Follower')" = 3 ]; }
-retry 300 voters
+for n in 2 3; do retry 60 muster server promote $n; done
+retry 300 has_three_voters
 muster server list
 kubectl -n muster get pods,pdb -o wide
 
 section "one server after the other is restarted"
 kubectl -n muster rollout restart statefulset muster
 kubectl -n muster rollout status statefulset muster --timeout 10m
-retry 300 voters
+retry 300 has_three_voters
 muster server list
 verify_cluster 1 0

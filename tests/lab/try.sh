@@ -10,13 +10,15 @@
 # The machines are containers with systemd in a network of their own. Their images stay in target/lab, which belongs to root.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../.." && pwd) SELF="sudo ${0#"$PWD/"}"
+# shellcheck source=tests/common.sh
+. "$TOP/tests/common.sh"
 
 [ "$(id -u)" = 0 ] || { echo "error: the lab requires root: $SELF $*" >&2; exit 1; }
 case ${1:-} in
 "" | --machines-only) ;;
 shell) cd /; [ $# -gt 2 ] || set -- shell "${2:-s1}" bash --login; exec "$HERE/node.sh" exec "$2" sh -c 'cd; exec "$@"' shell "${@:3}" ;;
 down) "$HERE/node.sh" end; exit ;;
-*) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2 ;;
+*) usage ;;
 esac
 
 if [ -z "${BIN:-}" ]; then
@@ -52,6 +54,7 @@ if [ -z "${1:-}" ]; then
   mapfile -t commands < <(quick_start)
   for command in "${commands[@]}"; do
     printf '\nroot@s1:~# %s\n' "$command"
+    # shellcheck disable=SC2016 # for the machine's shell
     case $command in
     *"node approve"*) echo y | node exec s1 sh -c 'cd; script -qec "$0" /dev/null' "$command" ;;
     *) node exec s1 env DEBIAN_FRONTEND=noninteractive timeout 10m bash -eo pipefail -c "cd; $command" </dev/null ;;

@@ -52,9 +52,6 @@ check_route() { # DESCRIPTION PREDICATE…
   retry 90 "${@:2}" || true
   check "$1" "$(if "${@:2}" >/dev/null; then echo yes; else conditions | grep ^APIAccess; fi)" yes
 }
-# Prints the names of etcd's voters, and "learner" for each other member.
-members() { etcdctl member list | awk -F', ' '{ print $2 == "started" && $6 == "false" ? $3 : "learner" }' | sort | xargs; }
-member_id() { etcdctl member list | awk -F', ' -v name="$1" '$3 == name { print $1 }' | grep .; } # NODE
 
 join() {
   local before
@@ -127,7 +124,7 @@ drain() {
 upgrade_cluster() {
   local before pod
   files
-  add_second_ca
+  add_second_ca n1 admin.conf
   workload web 1 1 n4
   pod=$(pod_of web)
   wait_until_healthy 120

@@ -66,6 +66,7 @@ raise_no_space_alarm() {
 test_no-space() {
   raise_no_space_alarm
   check_fails "the cluster takes no writes" kubectl create configmap probe
+  check_output 'database space exceeded'
   check_eventually 60 "the cluster has the condition" False/NoSpace condition EtcdWritable
   check_fails "the upgrade is refused" upgrade --dry-run
   check_output NOSPACE
@@ -128,6 +129,7 @@ END
   check_output 'pods\.site\.example'
   if [ "$STATUS" = 0 ]; then
     check_fails "the upgrade stops" muster wait cluster/lab --for "version=v$TO" --timeout 5m
+    check_output 'has stopped'
     check_succeeds "it can be cancelled" muster cluster cancel lab --yes
   fi
   check "the API server was not touched" "$(api_server)" "$before"

@@ -22,17 +22,16 @@ printf 'metadata: {annotations: {patched: "yes"}}\n---\nspec: {containers: [{nam
 echo 'maxPods: 77' >kubeletconfiguration.yaml
 M
 }
-put() { node exec "$1" sh -c "cat >/usr/bin/$2.new; chmod +x /usr/bin/$2.new; mv /usr/bin/$2.new /usr/bin/$2" <"$NEXT/bin/$2"; }
 upgrade() {
   local n
   for n in n1 n2; do
-    put $n kubeadm
+    put_binary $n kubeadm
     # The new kubelet restarts the API server, which rejects all requests at first.
     [ $n = n1 ] || node exec n1 bash -c 'for ((good = 0; good < 15; good++)); do
       kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /readyz >/dev/null 2>&1 || good=0; sleep 1; done'
     if [ $n = n1 ]; then node exec $n kubeadm upgrade apply -y v1.34.3; else node exec $n kubeadm upgrade node; fi >"$WORK/upgrade-$n.log" 2>&1
-    put $n kubelet; node exec $n systemctl restart kubelet
-    until kubectl get node $n --no-headers | grep -q ' Ready .*v1.34.3'; do sleep 1; done
+    put_binary $n kubelet; node exec $n systemctl restart kubelet
+    retry 300 has_kubelet $n 1.34.3
   done
 }
 check_since_end() { # SECONDS WHAT EXPECTED COMMAND…: checks that the command prints EXPECTED within SECONDS of $END
@@ -40,8 +39,6 @@ check_since_end() { # SECONDS WHAT EXPECTED COMMAND…: checks that the command 
   until seen=$("$@" 2>/dev/null || true); [ "$seen" = "$expected" ] || [ $((SECONDS - END)) -ge "$limit" ]; do sleep 2; done
   check "$what (seen after $((SECONDS - END)) s)" "$seen" "$expected"
 }
-authorities() { node exec n1 awk '/certificate-authority-data/ { print $2 }' "/etc/kubernetes/$1" | base64 -d | grep -c BEGIN; }
-cluster_info() { in_lab curl -sk -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info; }
 
 section "a cluster of 1.33.4, and a machine of 1.34.3 that waits"
 machine n1; machine n2; K8S_LAB=$NEXT machine n3
@@ -54,8 +51,7 @@ muster wait cluster/lab --for control-planes=1,workers=1 --timeout 5m
 check "the newer machine is held back" "$(muster get nodes | grep -c 'n3 .*Preflight')" 1
 
 section "add a second CA, remove a label and two taints, and drop the kube-proxy setting from kubeadm-config"
-node exec n1 sh -c 'cd /etc/kubernetes; both=$(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)
-  sed -i "s|certificate-authority-data: .*|certificate-authority-data: $both|" admin.conf scheduler.conf'
+add_second_ca n1 admin.conf scheduler.conf
 kubectl label node n2 rack-; kubectl taint node n2 muster.example/lab- muster.example/agent-not-ready-
 kubectl -n kube-system get configmap kubeadm-config -o json | sed 's/proxy:\\n  disabled: true/proxy: {}/' | kubectl replace -f -
 

@@ -15,18 +15,18 @@
 #
 # ETCD=newer starts with an etcd that needs no separate upgrade before 1.34.
 set -euo pipefail
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
+VARIANTS=(faults small packages repository diskless race by-hand old-backup refused)
 VARIANT=${1:-faults} FROM=${2:-1.33.4} TO=${3:-1.34.3}
-case $VARIANT in
-faults | small | packages | repository | diskless | old-backup | by-hand | refused) ;;
-race)
+is_among "$VARIANT" "${VARIANTS[@]}" || usage
+if [ "$VARIANT" = race ]; then
   exec 3>&1
   seconds() { "$@" "$FROM" "$TO" | tee >(cat >&3) | sed -n 's/^upgraded after \([0-9]*\) s$/\1/p'; }
   HAND=$(seconds "$0" by-hand); MUSTER=$(seconds "$(dirname "$0")/rollout.sh" upgrade)
   echo "by hand $HAND s, by Muster $MUSTER s: $((100 * MUSTER / HAND)) %"
   exit $((2 * MUSTER > HAND))
-  ;;
-*) sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2 ;;
-esac
+fi
 K8S_LAB=$(dirname "$0")/../../target/lab/$FROM
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -42,7 +42,7 @@ K8S_LAB=$(dirname "$0")/../../target/lab/$FROM
 small() {
   write_service_proxy
   EDIT='s|^    init:|&\n      skipPhases: [addon/kube-proxy]|; s|network-plugin.yaml|service-proxy.yaml, &|' cluster 1 1
-  files; add_second_ca
+  files; add_second_ca n1 admin.conf
   workload web 1 1
   local before; before=$(pod_of web)
   # The only API that is removed between the lab's versions.
@@ -75,7 +75,7 @@ repository() {
 }
 upgrade_from_packages() {
   local n
-  add_second_ca
+  add_second_ca n1 admin.conf
   SOURCE=(); begin; until_done 10
   verify_upgraded ''; verify_settings
   for n in n1 n2; do check "$n has the new packages, and holds them" "$(count "^hi .* $TO-1.1 " node exec $n dpkg --list)" 3; done
@@ -89,7 +89,8 @@ boots() { # NODE: provides what its image would have. After its first boot it ha
 }
 diskless() {
   command -v swtpm >/dev/null || die "swtpm is missing: apt-get install swtpm"
-  LATE=n2 cluster 1 0; files; add_second_ca
+  LATE=n2 cluster 1 0; files; add_second_ca n1 admin.conf
+  # shellcheck disable=SC2016 # for the generated script
   { echo '#!/bin/bash -e'; declare -p HERE WORK; declare -f node retry install_package attach_tpm agent_arguments patches agent boots; echo 'boots "$1"'; } >"$WORK/boots"
   chmod +x "$WORK/boots"; ln -s "$K8S_LAB" "$WORK/image"
   K8S_LAB=$WORK/image DISKLESS=$WORK/boots node up n2
@@ -127,9 +128,8 @@ refused() {
   ETCD=older cluster 1 0; files
   local before; before=$(on_planes sh -c 'cat /etc/kubernetes/manifests/* /usr/bin/kubeadm | cksum')
   section "muster cluster upgrade"
-  check "it is refused" "$(upgrade --yes >"$WORK/said" 2>&1 || echo yes)" yes
-  cat "$WORK/said"
-  check "the reason names the member and what it says" "$(grep -q 'n1.*3\.4\.16\|3\.4\.16.*n1' "$WORK/said" && echo yes)" yes
+  check_fails "it is refused" upgrade --yes
+  check_output 'n1.*3\.4\.16|3\.4\.16.*n1'
   check "nothing was changed" "$(on_planes sh -c 'cat /etc/kubernetes/manifests/* /usr/bin/kubeadm | cksum')" "$before"
   verify_cluster 1 0
 }
@@ -137,16 +137,15 @@ refused() {
 # Starts from the same cluster as `rollout.sh upgrade`, so that both do the same work.
 by-hand() { # each command right after the one before, and nothing is drained
   local n
-  put() { node exec "$1" sh -c "cat >/usr/bin/$2.new; chmod +x /usr/bin/$2.new; mv /usr/bin/$2.new /usr/bin/$2" <"$FILES/$2"; }
-  skip_etcd_step; default_cluster 3 2; files
+  skip_etcd_step; default_cluster 3 2
   for n in "${PLANES[@]}" "${WORKERS[@]}"; do node exec "$n" systemctl stop muster-agent; done
   kill_server
   section "by hand"; BEGAN=$SECONDS
   for n in "${PLANES[@]}" "${WORKERS[@]}"; do
-    put "$n" kubeadm
+    put_binary "$n" kubeadm
     if [ "$n" = n1 ]; then node exec n1 kubeadm upgrade apply -y "v$TO"; else node exec "$n" kubeadm upgrade node; fi >"$WORK/upgrade-$n.log" 2>&1
-    put "$n" kubelet; node exec "$n" systemctl restart kubelet
-    until kubectl get node "$n" --no-headers 2>/dev/null | grep -q " Ready .*v$TO"; do sleep 0.5; done
+    put_binary "$n" kubelet; node exec "$n" systemctl restart kubelet
+    retry 300 has_kubelet "$n" "$TO"
     printf '%4d s  %s runs v%s\n' $((SECONDS - BEGAN)) "$n" "$TO"
   done
   echo "upgraded after $((SECONDS - BEGAN)) s"
@@ -165,14 +164,14 @@ agent_dies() {
 }
 leader_dies() {
   local id
-  until has_new_api_server; do sleep 2; done
+  RETRY_INTERVAL=2 retry 1800 has_new_api_server
   id=$(muster server list | awk '/Leader/ { print $1 }')
   kill_server "s$id"
   record_fault leader "the leader, server $id, was killed"
   sleep 20; node exec "s$id" systemctl start muster
 }
 machine_joins() {
-  until has_new_api_server; do sleep 2; done
+  RETRY_INTERVAL=2 retry 1800 has_new_api_server
   agent n8
   record_fault join "the new machine n8 was switched on"
 }
@@ -186,7 +185,7 @@ power_fails() {
 budget_holds() {
   local pod; pod=$(pod_of db)
   retry 1800 test -e "$WORK/all-new"
-  until is_cordoned n6; do sleep 2; done
+  RETRY_INTERVAL=2 retry 1800 is_cordoned n6
   record_fault budget "n6 has its turn, and the budget of its Pod allows no eviction"
   sleep "${HOLD:-180}"
   muster describe node n6 | grep "default/$pod" | tee "$WORK/waits" || true
@@ -196,13 +195,13 @@ budget_holds() {
 }
 all_api_servers_are_new() { # records the time
   local n
-  for n in "${PLANES[@]}"; do until runs_next "$n"; do sleep 0.5; done; done
+  for n in "${PLANES[@]}"; do retry 1800 runs_next "$n"; done
   touch "$WORK/all-new"
 }
 
 faults() {
   local fault first start
-  LATE=n8 cluster 3 4; files; add_second_ca; add_servers
+  LATE=n8 cluster 3 4; files; add_second_ca n1 admin.conf; add_servers
   K8S_LAB=$NEXT machine n8; import_image n8 "$K8S_LAB/images/pause.tar"; patches n8
   workload web 3 1; workload db 1 0 n6
   kubectl cordon n7

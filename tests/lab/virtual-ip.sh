@@ -45,8 +45,8 @@ test_drift() {
   local holder standby before
   settle
   holder=$(holders $VIP) standby=$(non_holder)
-  before=$(node exec "$standby" cat $CONFIG /etc/systemd/system/$UNIT.service | sha256sum)
-  files() { node exec "$standby" cat $CONFIG /etc/systemd/system/$UNIT.service | sha256sum; }
+  files() { node exec "$standby" cat "$CONFIG" "/etc/systemd/system/$UNIT.service" | sha256sum; }
+  before=$(files)
   node exec "$standby" sh -c "systemctl disable --now $UNIT && echo '# edited' | tee -a $CONFIG /etc/systemd/system/$UNIT.service" >/dev/null
   check_eventually 30 "the agent restores the files" "$before" files
   check_eventually 30 "the agent enables and starts the unit" "active enabled" unit_state "$standby"
@@ -124,7 +124,7 @@ test_unready() {
   # Without its etcd, the API server accepts connections but fails /readyz.
   node exec "$holder" pkill -STOP -f '^[^ ]*etcd[^ ]* .*--advertise-client-urls'
   since=$EPOCHREALTIME
-  has_moved() { [ "$(holder_count $VIP)" = 1 ] && [ "$(holders $VIP)" != "$holder" ]; }
+  has_moved() { [ "$(holder_count "$VIP")" = 1 ] && [ "$(holders "$VIP")" != "$holder" ]; }
   retry 60 has_moved || true
   echo "the address reached a ready API server after $(seconds_until_ready $VIP "$since") s"
   node exec "$holder" pkill -CONT -f '^[^ ]*etcd[^ ]* .*--advertise-client-urls'
@@ -188,7 +188,7 @@ write_small() { # NAME NODE FIELD…
   printf '  admission: bound\n  manifests: [%s]\n  pools: [{ name: cp, role: control-plane, count: 1, nodes: [{ name: %s }] }]\n' "${MANIFESTS:-}" "$2"
 }
 apply_small() { write_small "$@" >"$WORK/$1-input.yaml"; with_lab_version "$WORK/$1-input.yaml" >"$WORK/$1.yaml"; muster cluster apply -f "$WORK/$1.yaml" --yes; }
-create_small() { apply_small "$@" | awk -v name="$2" '$1 == "#" && $2 == name { getline; print }' >"$WORK/line-$2"; }
+create_small() { apply_small "$@" | save_agent_command "$2"; }
 has_finding() { muster describe node "$1" | tr -s ' \n' ' ' | grep -oE -m1 "$2" | head -n 1; } # NODE PATTERN
 # Checks a finding, after making the agent repeat its checks.
 check_finding() { # NODE DESCRIPTION TEXT

@@ -25,7 +25,7 @@ wanted=(-name 'modules.*' -o -path '*/virtio*' -name '*.ko' -o -name '*failover.
 [ -z "$BASE" ] || wanted+=(-o -path './kernel/net/*.ko' -o -path './kernel/lib/*.ko' -o -path './kernel/crypto/*.ko' -o -name veth.ko -o -name overlay.ko)
 (cd "$OUT/kernel/lib/modules/$modules" && find . "${wanted[@]}" | cpio --quiet -pdu "$ROOT/usr/lib/modules/$modules")
 depmod -b "$ROOT" "$modules"
-rm -rf "$ROOT"/var/cache/apt/* "$ROOT"/var/lib/apt/lists/* "$ROOT"/usr/share/{doc,man,locale,info}/* "$ROOT/dev"/*
+rm -rf "$ROOT"/var/cache/apt/* "$ROOT"/var/lib/apt/lists/* "$ROOT"/usr/share/{doc,man,locale,info}/* "${ROOT:?}/dev"/*
 printf '[Match]\nName=en* eth*\n[Network]\nDHCP=yes\n' >"$ROOT/etc/systemd/network/10-dhcp.network"
 wants=$ROOT/etc/systemd/system
 mkdir -p "$wants/multi-user.target.wants" "$wants/network-online.target.wants"

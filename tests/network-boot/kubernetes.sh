@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Sourced by image.sh, which provides OUT, ROOT, BASE and the kernel. Adds the Kubernetes binaries and a root that supports pivot_root.
 mkdir -p "$ROOT/usr/lib/cni" "$ROOT"/etc/{containerd,kubernetes/manifests} "$ROOT/boot"
 cp "$BASE"/usr/bin/{containerd,containerd-shim-runc-v2,ctr,kubeadm,kubelet,kubectl} "$ROOT/usr/bin/"

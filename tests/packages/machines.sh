@@ -7,7 +7,8 @@ set -euo pipefail
 PACKAGES=$1 SYSTEM=$2 WORK=$3 FIRST=${FIRST:-} NEXT=${NEXT:-$1}
 if [ -z "$FIRST${IN_NETWORK:-}" ]; then IN_NETWORK=yes exec unshare --net "$0" "$@"; fi
 declare -A PIDS
-section() { echo; echo "== $(date +%T) $*"; }
+# shellcheck source=tests/common.sh
+. "$(dirname "$0")/../common.sh"
 end() {
   local status=$?
   [ $status = 0 ] || echo "FAILED in line $1 ($status)"
@@ -15,10 +16,6 @@ end() {
   wait
 }
 trap 'end $LINENO' EXIT
-retry() { # SECONDS COMMAND…
-  local end=$(( $(date +%s) + $1 )); shift
-  until "$@" >/dev/null 2>&1; do [ "$(date +%s)" -lt "$end" ] || { echo "timed out: $*"; return 1; }; sleep 0.5; done
-}
 run() { # MACHINE LINE
   local enter=(nsenter --all --target "${PIDS[$1]:-1}")
   [ "$1 $FIRST" != "first here" ] || enter=()
@@ -30,6 +27,12 @@ on() { # MACHINE LINE: runs the command as root, and prints it and its output wi
 }
 redact() { sed -u 's/\(mst-[a-z0-9]*\)-[a-z0-9]\{8,\}/\1-…/g; /^debconf: delaying/d; /^(Reading database/d; /^Preparing to unpack/d; /^Selecting/d'; }
 fleet() { run first "muster -q $1"; }
+refused() { # MACHINE LINE PATTERN: runs a command that must fail with this message
+  local output
+  ! output=$(on "$1" "$2") || die "this must fail: $output"
+  echo "$output"
+  grep -qE -- "$3" <<<"$output" || die "the output lacks /$3/"
+}
 boot_machine() { # NAME ADDRESS: boots a fresh machine
   local root=$WORK/$1
   if [ "$1 $FIRST" != "first here" ]; then
@@ -62,15 +65,18 @@ ip link set lo up; ip link add br0 type bridge; ip address add 192.0.2.254/24 de
 section "install a server"
 boot_machine first 192.0.2.1
 install_server first
-on first 'systemctl is-active muster' && { echo "the package started the server"; exit 1; }
-on first 'muster serve' && { echo "the server ran without its seal key"; exit 1; }
+refused first 'systemctl is-active muster' '^inactive'
+refused first 'muster serve' 'only available to muster.service'
 on first 'muster server init'
+# shellcheck disable=SC2016 # for the machine's shell
 on first 'before=$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster); muster server init &&
   [ "$before" = "$(cat /etc/muster/seal-key.cred; systemctl show -p MainPID muster)" ]'
-on first 'mv /etc/muster/seal-key.cred .; ! muster server init && [ ! -e /etc/muster/seal-key.cred ] && mv seal-key.cred /etc/muster/'
+on first 'mv /etc/muster/seal-key.cred .'
+refused first 'muster server init' 'is missing'
+on first '[ ! -e /etc/muster/seal-key.cred ] && mv seal-key.cred /etc/muster/'
 on first 'muster status'
 on first 'systemd-analyze security --no-pager muster.service | tail -n 1'
-on first 'curl -s http://localhost:9080/boot/'
+on first 'curl -sSf http://localhost:9080/boot/'
 on first 'muster cluster create prod --endpoint k8s.prod:6443 --kubernetes v1.36.2'
 pin=$(fleet 'snippet kernel-args' | grep -o 'sha256:[0-9a-f]*')
 
@@ -84,7 +90,7 @@ retry 600 pending_nodes
 on first 'muster get nodes'
 key=$(run node 'journalctl -u muster-agent -o cat' | grep -om1 'sha256:[0-9a-f]\{64\}')
 on first "muster node approve $(pending_nodes | awk '{print $1}') --role control-plane --fingerprint $key"
-admitted() { ! pending_nodes; }
+admitted() { local nodes; nodes=$(fleet 'get nodes') && [[ $nodes != *PendingApproval* ]]; }
 retry 600 admitted
 on first 'muster get nodes'
 
@@ -108,9 +114,9 @@ join_server() { # MACHINE NUMBER ADDRESS
 }
 join_server second 2 192.0.2.2
 join_server third 3 192.0.2.3
-on first 'muster server promote 2; muster server promote 3'
-has_three_voters() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
-retry 600 has_three_voters
+for id in 2 3; do retry 600 fleet "server promote $id"; done
+all_three_vote() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" = 3 ]; }
+retry 600 all_three_vote
 on first 'muster server list'
 
 section "back up and restore the fleet"
@@ -122,6 +128,7 @@ run first 'tar -C /srv -c backup | base64 -w0' | base64 -d >"$WORK/backup.tar"
 nsenter --all --target "${PIDS[restored]}" tar -C /srv -x <"$WORK/backup.tar"
 on restored 'cd /srv/backup; muster server init --restore fleet.muster --key-file backup.key && muster get clusters'
 
+# shellcheck disable=SC2016 # for the machine's shell
 on first '[ -z "$(find /run/muster-user /var/lib/muster /var/lib/muster-seal ! -user muster)" ]'
 
 section "rolling upgrade under load"
@@ -136,7 +143,7 @@ for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader i
   on "$server" 'apt-get install --yes -qq --reinstall /next/muster_*.deb'
   [ "$(pid "$server")" = "$before" ] || { echo "the package restarted the server"; exit 1; }
   on "$server" 'systemctl restart muster'
-  retry 600 has_three_voters
+  retry 600 all_three_vote
 done
 run first 'touch /srv/stop'
 wait $users; wait $machines
@@ -156,5 +163,5 @@ restarted() { [ "$(agent_pid)" != "$before" ] && run node 'systemctl is-active m
 retry 600 restarted
 
 section "purge the package"
-on restored 'apt-get purge --yes -qq muster; ls /var/lib/muster'
+on restored 'apt-get purge --yes -qq muster && ls /var/lib/muster'
 section "done"

@@ -13,7 +13,7 @@ if ! [ -e "$work/.debian" ]; then
   debootstrap --variant=minbase \
     --include=systemd,systemd-sysv,systemd-container,udev,dbus,iproute2,kmod,linux-image-cloud-amd64,initramfs-tools,zstd,curl,procps \
     bookworm "$system" >"$work/debootstrap.log"
-  rm -rf "$system"/var/cache/apt/archives/*.deb "$system/dev"/*
+  rm -rf "$system"/var/cache/apt/archives/*.deb "${system:?}/dev"/*
   touch "$work/.debian"
 fi
 rm -rf "$work/machines"; mkdir "$work/machines"
@@ -21,6 +21,7 @@ rm -rf "$work/machines"; mkdir "$work/machines"
 
 root=$work/machines/first
 cp -a "$system" "$root"; mkdir -p "$root"/{packages,next,srv/machines}; cp -a "$system" "$root/srv/system"; rm -rf "$root"/srv/system/{boot,usr/lib/modules}
+cp "$here/../common.sh" "$root/"
 cp "$packages"/*.deb "$here/machines.sh" "$root/packages/"; cp "$NEXT"/*.deb "$root/next/"; rm -f "$root/etc/machine-id"; echo first >"$root/etc/hostname"; echo "127.0.1.1 first" >>"$root/etc/hosts"
 cat >"$root/etc/systemd/system/try.service" <<'U'
 [Unit]

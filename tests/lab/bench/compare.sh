@@ -2,6 +2,7 @@
 # Sourced by the benchmarks before lab.sh. Unless $MODE is set, runs the benchmark in turns for each mode of $MODES, $ROUNDS times (5),
 # and prints the median times and their ratio to that of the first mode.
 
+# shellcheck disable=SC2153 # the benchmark sets MODES
 if [ -z "${MODE:-}" ]; then
   results=$(mktemp -d)
   trap 'rm -r "$results"' EXIT

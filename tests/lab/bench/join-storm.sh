@@ -14,23 +14,23 @@ COUNT=${1:-300} MODES=${MODES:-kubeadm muster}
 . "$(dirname "$0")/../lab.sh"
 # shellcheck source=tests/lab/cluster.sh
 . "$HERE/cluster.sh"
-python3 -c 'import cryptography' 2>/dev/null || die "Python lacks a package; run: apt-get install python3-cryptography"
+/usr/bin/python3 -c 'import cryptography' 2>/dev/null || die "Python lacks a package; run: apt-get install python3-cryptography"
 ulimit -n "$(ulimit -Hn)"
 JOINS=$WORK/joins POD_SUBNET=100.64.0.0/10
 
 start_hollow_kubelets() { # [COUNT TOKEN]
   node exec n1 cat /etc/kubernetes/pki/ca.crt >"$WORK/ca.crt"
   : >"$JOINS"
-  background python3 "$HERE/bench/hollow_kubelets.py" "$WORK/ca.crt" "$JOINS" "$@"
+  background /usr/bin/python3 "$HERE/bench/hollow_kubelets.py" "$WORK/ca.crt" "$JOINS" "$@"
 }
 # Spreads the agents' enrolments over 16 source addresses, because at most 512 machines may wait for approval behind one.
 spread_addresses() {
-  local index addresses=
+  local index sources=''
   for index in {0..15}; do
     in_lab ip address add "192.0.2.$((200 + index))/24" dev br0
-    addresses+="$index : 192.0.2.$((200 + index)), "
+    sources+="$index : 192.0.2.$((200 + index)), "
   done
-  in_lab nft "table ip storm { chain out { type nat hook postrouting priority 100; tcp dport 9443 snat to numgen inc mod 16 map { $addresses }; }; }"
+  in_lab nft "table ip storm { chain out { type nat hook postrouting priority 100; tcp dport 9443 snat to numgen inc mod 16 map { $sources }; }; }"
 }
 all_pending() { [ "$(count PendingApproval muster get nodes)" -ge "$COUNT" ]; }
 all_ended() { [ "$(wc -l <"$JOINS")" -ge "$COUNT" ]; }

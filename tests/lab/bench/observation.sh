@@ -15,14 +15,12 @@ BIN=$(realpath "${BIN:-$TOP/target/debug}") NODES=${NODES:-5000} CLUSTERS=${CLUS
 export K8S_LAB=${K8S_LAB:-$TOP/target/lab/1.34.3} no_proxy='*'
 SMALL_NODES=10 BASELINE_SECONDS=10 IDLE_SECONDS=20 TARGET_KIB=10
 NETWORK=127.55.0 API_PORT=21000 FIRST_FAKE_PORT=21100
-[ $# -gt 0 ] || set -- large many
-for scenario; do [[ $scenario =~ ^(large|many)$ ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "$0"; exit 2; }; done
+# shellcheck source=tests/common.sh
+. "$TOP/tests/common.sh"
+SECTIONS=(large many) RETRY_INTERVAL=0.3
+[ $# -gt 0 ] || set -- "${SECTIONS[@]}"
+for scenario; do is_among "$scenario" "${SECTIONS[@]}" || usage; done
 
-die() { echo "error: $*" >&2; exit 1; }
-retry() { # SECONDS COMMAND…
-  local deadline=$((SECONDS + $1))
-  until "${@:2}" >/dev/null 2>&1; do [ $SECONDS -lt $deadline ] || { echo "timed out: ${*:2}" >&2; return 1; }; sleep 0.3; done
-}
 elapsed() { awk -v start="$1" -v end="$EPOCHREALTIME" 'BEGIN { printf "%.1f", end - start }'; } # START
 report() { printf '  %-40s %s\n' "$1" "$2"; }
 
@@ -46,7 +44,6 @@ cleanup() {
 # Runs a command with the context of the server $CALLED.
 muster() { MUSTER_CONFIG=$RUN/s$CALLED/context.toml "$BIN/muster" "$@"; }
 serve() { start "s$1" env MUSTER_CONFIG="$RUN/s$1/context.toml" "$BIN/muster" serve --config "$RUN/s$1/server.toml"; } # ID
-has_three_voters() { [ "$(muster server list -o json | jq '[.items[] | select(.state == "Leader" or .state == "Follower")] | length')" = 3 ]; }
 leader() { muster server list -o json | jq -er '.items[] | select(.state == "Leader") | .id'; }
 start_fleet() {
   local id pin

@@ -33,6 +33,7 @@ mount --make-rprivate /
 mkdir -p "$ROOT"
 mount -o loop "$DIRECTORY/disk" "$ROOT"
 cd "$ROOT"
+# shellcheck disable=SC2153 # the settings file sets IMAGE
 [ -d usr ] || install_system "$(realpath "$IMAGE")"
 mount -t overlay -o "lowerdir=$(<.overlay/image)/usr,upperdir=.overlay/upper,workdir=.overlay/work" overlay usr
 mount -t proc proc proc

@@ -2,6 +2,7 @@
 # Sourced by prepare.sh. Downloads Debian packages without changing the host's apt state.
 
 KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
+# shellcheck disable=SC2034 # used by the scripts that source this one
 RELEASE=trixie NEXT_RELEASE=forky
 
 # Prints the URL of the mirror that the host uses.

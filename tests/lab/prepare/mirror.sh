@@ -22,6 +22,7 @@ build_runtime() {
   publish_containerd "$LAB/debian" >containerd-older
   publish_containerd next >containerd-newer
   rm -r next
+  # shellcheck disable=SC2094 # the argument is a package, not the file
   debian_version runc >runc
   file=$(release opencontainers/runc "$(<runc)")/runc.amd64
   cp "$LAB/debian/usr/sbin/runc" "$file"
@@ -33,6 +34,7 @@ build_runtime() {
 }
 
 # Also writes `options`, which selects the mirror's versions. Kubernetes 1.34 and later get the newer containerd.
+# shellcheck disable=SC2153 # prepare.sh sets VERSION
 build_mirror() {
   local name file directory=release/v$VERSION/bin/linux/amd64 containerd=older
   mkdir -p "$directory"

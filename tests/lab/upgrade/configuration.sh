@@ -36,6 +36,7 @@ edit_spec() { # FILTER [JQ-OPTION…]
 revert_file() { cp "$WORK/before-section.yaml" "$WORK/cluster.yaml"; }
 apply_file() { muster cluster apply -f "$WORK/cluster.yaml" "$@"; }
 wait_until_ready() { muster wait cluster/lab --for ready --timeout "${1:-4m}"; }
+# shellcheck disable=SC2120 # the options are optional
 roll_out() { apply_file --yes "$@" && wait_until_ready; }
 cluster_field() { muster get clusters lab -o json | jq -r "$1"; } # JQ-FILTER
 

@@ -10,7 +10,6 @@ pod_of() { kubectl get pods -l "app=$1" -o 'jsonpath={.items[*].metadata.name}';
 pods_on() { count . kubectl get pods --field-selector "spec.nodeName=$1" -o name; }
 boot_id() { node exec "$1" cat /proc/sys/kernel/random/boot_id; }
 has_rebooted() { local now; now=$(boot_id "$1") && [ "$now" != "$2" ] && echo yes; } # NODE BOOT-ID
-describe_matches() { muster describe node "$1" | grep -E -- "$2" >/dev/null && echo yes; } # NODE PATTERN
 
 patches() { # NODE
   node exec "$1" sh -s <<'M'
@@ -19,6 +18,9 @@ echo '[{"op": "add", "path": "/spec/containers/0/command/-", "value": "--event-t
 echo 'maxPods: 77' >kubeletconfiguration.yaml
 M
 }
+# Replaces a Kubernetes binary with that of the version in $NEXT.
+put_binary() { node exec "$1" sh -c "cat >/usr/bin/$2.new; chmod +x /usr/bin/$2.new; mv /usr/bin/$2.new /usr/bin/$2" <"$NEXT/bin/$2"; } # NODE NAME
+has_kubelet() { kubectl get node "$1" --no-headers | grep " Ready .* v$2\$"; } # NODE VERSION
 listed() { local n; for n; do printf '{ name: %s, address: 192.0.2.1%s }, ' "$n" "${n#n}"; done; }
 
 # Gives all control planes another etcd under the name of kubeadm's image.
@@ -28,12 +30,12 @@ replace_etcd_image() { # newer|older
   for name in "${PLANES[@]}"; do import_image "$name" "$WORK/etcd.tar"; done
 }
 
-# Forms a cluster, behind a load balancer if it has several control planes.
+# Boots the machines, and applies the cluster file. The endpoint is a load balancer if there are several control planes.
 #   ETCD=newer|older   another etcd than kubeadm's
 #   LATE               one more worker for the cluster file, which is not started
 #   EDIT               a sed script for the cluster file
 #   NO_KUBECTL=1       workers have no kubectl
-cluster() { # CONTROL-PLANES WORKERS
+declare_cluster() { # CONTROL-PLANES WORKERS
   local name endpoint=192.0.2.11
   mapfile -t PLANES < <(seq -f n%g "$1"); mapfile -t WORKERS < <(seq -f n%g $(($1 + 1)) $(($1 + $2)))
   machines "${PLANES[@]}" "${WORKERS[@]}"
@@ -49,6 +51,10 @@ cluster() { # CONTROL-PLANES WORKERS
   # shellcheck disable=SC2086
   apply "$WORK/given.yaml" "${PLANES[@]}" "${WORKERS[@]}" ${LATE:-}
   for_each patches "${PLANES[@]}" "${WORKERS[@]}"
+}
+# Forms a cluster, with the variables of `declare_cluster`.
+cluster() { # CONTROL-PLANES WORKERS
+  declare_cluster "$@"
   agents "${PLANES[@]}" "${WORKERS[@]}"
   muster wait cluster/lab --for "control-planes=$1,workers=$2" --timeout 10m 2>&1 | tail -n 1
   wait_for_observer
@@ -81,5 +87,6 @@ sign_repository() { # DIRECTORY VERSION
     sign --clearsign >"$directory/InRelease"
   gpgconf --homedir "$WORK/gnupg" --kill all
   key="{ url: \"http://192.0.2.1:8000/key.asc\", sha256: \"$(sha256sum <"$WORK/repository/key.asc" | cut -d' ' -f1)\" }"
+  # shellcheck disable=SC2034 # for the caller
   REPOSITORY="{ url: \"http://192.0.2.1:8000/v{minor}/{format}/\", signingKey: $key }"
 }

@@ -1,10 +1,12 @@
 # shellcheck shell=bash
+# shellcheck disable=SC2153 # parts.sh sets PLANES
 # Sourced after parts.sh by tests that run `muster cluster upgrade` to the version $TO, such as 1.34.3.
 
 "$HERE/prepare.sh" "$TO"
 NEXT=$(dirname "$K8S_LAB")/$TO FILES=$WORK/files SOURCE=(--files "$WORK/files.yaml")
 
 # Makes `cluster` start with an etcd that needs no separate upgrade before 1.34.
+# shellcheck disable=SC2034 # parts.sh reads ETCD
 skip_etcd_step() { [[ $KUBERNETES != v1.33.* ]] || ETCD=newer; }
 
 files() { # writes files.yaml for the next version, and serves the files over HTTP
@@ -29,13 +31,6 @@ until_done() { # MINUTES [CONDITION]
 on_planes() { local n; for n in "${PLANES[@]}"; do node exec "$n" "$@"; done; }
 runs_next() { in_lab curl -skm 1 "https://192.0.2.1${1#n}:6443/version" | grep -q "\"v$TO\""; } # NODE: its API server
 has_new_api_server() { runs_next n1 || runs_next n2 || runs_next n3; }
-cluster_info() { in_lab curl -sk -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/namespaces/kube-public/configmaps/cluster-info; }
-authorities() { node exec n1 awk '/certificate-authority-data/ { print $2 }' /etc/kubernetes/admin.conf | base64 -d | grep -c BEGIN; }
-add_second_ca() {
-  # shellcheck disable=SC2016 # for the machine's shell
-  node exec n1 sh -c 'cd /etc/kubernetes; sed -i "s|certificate-authority-data: .*|certificate-authority-data: $(cat pki/ca.crt pki/front-proxy-ca.crt | base64 -w0)|" admin.conf'
-}
-# shellcheck disable=SC2153 # parts.sh sets PLANES
 verify_upgraded() { # CORDONED: the Nodes that must still be cordoned
   local planes=${#PLANES[@]} all=$((${#PLANES[@]} + ${#WORKERS[@]})) n
   section "check the cluster"
