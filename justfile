@@ -8,17 +8,13 @@ default:
 verify:
     ./.ci/run
 
-# Run the default tier.
+# Run the default tests.
 test:
     cargo test --workspace
 
-# Run the end-to-end tier. Needs root.
-e2e:
-    tests/run e2e
-
-# Run or resume the long tier, or the given parts of it. Needs root.
-long *parts:
-    tests/run long {{parts}}
+# List the shards, or run some: NAME..., --oldest or --feature NAME. Running needs root.
+shards *arguments:
+    tests/run {{arguments}}
 
 # Apply Clippy's automatic fixes and format the code.
 fix:

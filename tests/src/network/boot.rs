@@ -51,7 +51,7 @@ pub(super) fn prepared_image() -> Result<PathBuf> {
     }
     let image = prepared().join("image");
     for file in [Path::new(OVMF), Path::new(IPXE), &image.join("image.cpio.zst")] {
-        ensure!(file.exists(), "{} is missing; run this test with `tests/run long qemu`", file.display());
+        ensure!(file.exists(), "{} is missing; run this test with `tests/run qemu`", file.display());
     }
     Ok(image)
 }

@@ -30,7 +30,7 @@ fn bytes_read_by_threads(process: u32) -> Result<(u64, u64)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: scale"]
+#[ignore = "e2e: scale"]
 async fn concurrent_boot_file_downloads_are_served_by_a_dedicated_thread_pool() -> Result<()> {
     let archive = Archive::new(BYTES)?;
     let settings = ServerSettings { boot_files: Some(archive.directory().to_owned()), ..ServerSettings::default() };

@@ -30,7 +30,7 @@ async fn wait_for_text(browser: &Browser, within: Duration, words: &[&str]) -> R
 /// Checks the page for serious or critical accessibility violations with axe-core.
 async fn check_accessibility(browser: &Browser, page: &str) -> Result<()> {
     let path = muster_tests::repository::root().join("target/browser/package/axe.min.js");
-    let axe = std::fs::read_to_string(path).context("axe-core is missing; run this test with `tests/run e2e`")?;
+    let axe = std::fs::read_to_string(path).context("axe-core is missing; run this test with `tests/run`")?;
     let script = format!(
         "{axe}; const done = arguments[arguments.length - 1]; axe.run().then((found) => done(found.violations\
          .filter((it) => ['serious', 'critical'].includes(it.impact)).map((it) => it.id + ': ' + it.nodes.map((node) => node.html).join(' '))), \

@@ -86,7 +86,7 @@ fn field_contains(node: &Value, field: &str, words: &str) -> bool {
 }
 
 #[test]
-#[ignore = "long: needs root and QEMU"]
+#[ignore = "e2e: needs root and QEMU"]
 fn machine_is_readmitted_after_a_reboot_by_its_tpm_key_but_a_copy_of_the_machine_is_not() -> Result<()> {
     let fixture = Fixture::new()?;
     let (mut own, mut other) = (Swtpm::new()?, Swtpm::new()?);
@@ -111,7 +111,7 @@ fn machine_is_readmitted_after_a_reboot_by_its_tpm_key_but_a_copy_of_the_machine
 }
 
 #[test]
-#[ignore = "long: needs root and QEMU"]
+#[ignore = "e2e: needs root and QEMU"]
 fn diskless_machine_rejoins_after_a_reboot_using_a_key_stored_in_uefi() -> Result<()> {
     let fixture = Fixture::new()?;
     let variables = fixture.server.home().join("variables.fd");

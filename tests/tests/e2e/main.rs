@@ -1,4 +1,4 @@
-//! Tests that need real Kubernetes, a browser, QEMU or the whole machine.
+//! Tests that need a browser, QEMU or the whole machine.
 //!
 //! All of them are `#[ignore]`d. `tests/run` installs their prerequisites and runs them.
 
@@ -7,7 +7,6 @@
 mod boot_files;
 mod dashboard;
 mod device_keys;
-mod kubernetes;
 mod network_boot;
 mod request_memory;
 mod thousand_agents;

@@ -53,13 +53,13 @@ fn check_network_boot(firmware: Firmware) -> Result<()> {
 }
 
 #[test]
-#[ignore = "long: needs root and QEMU"]
+#[ignore = "e2e: needs root and QEMU"]
 fn machine_booted_over_the_network_with_bios_enrols_and_waits_for_approval() -> Result<()> {
     check_network_boot(Firmware::Bios)
 }
 
 #[test]
-#[ignore = "long: needs root and QEMU"]
+#[ignore = "e2e: needs root and QEMU"]
 fn machine_booted_over_the_network_with_uefi_enrols_and_waits_for_approval() -> Result<()> {
     check_network_boot(Firmware::Uefi)
 }

@@ -26,7 +26,7 @@ struct Agent {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: scale"]
+#[ignore = "e2e: scale"]
 async fn mass_agent_reconnect_causes_no_leader_election() -> Result<()> {
     let count = std::env::var("AGENTS").ok().and_then(|count| count.parse().ok()).unwrap_or(1000);
     let fleet = Arc::new(Fleet::of(3)?);

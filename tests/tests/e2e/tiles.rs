@@ -118,7 +118,7 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: scale"]
+#[ignore = "e2e: scale"]
 async fn mobile_dashboard_showing_2000_machines_meets_traffic_and_latency_limits() -> Result<()> {
     let server = Arc::new(Server::bootstrap()?);
     let (listener, wire) = (TcpListener::bind("127.0.0.1:0").await?, TrafficLog::default());

@@ -14,7 +14,7 @@ use muster_tests::{ClusterFile, LONG_TIMEOUT, Server, binaries, eventually};
 /// Returns a command of the Python environment that `tests/run` installs.
 fn python(program: &str, directory: &Path) -> Result<Command> {
     let path = root().join("target/python/bin").join(program);
-    ensure!(path.exists(), "{} is missing; run this test with `tests/run e2e`", path.display());
+    ensure!(path.exists(), "{} is missing; run this test with `tests/run`", path.display());
     let mut command = Command::new(path);
     command.current_dir(directory).env_clear().env("PYTHONPATH", directory);
     Ok(command)

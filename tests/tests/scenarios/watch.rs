@@ -63,7 +63,7 @@ fn documented_grpcurl_watch_commands_work() -> Result<()> {
     let here = tempfile::tempdir()?;
     let shell = Shell::at(here.path());
     let has_tools = shell.run_line("command -v grpcurl && command -v jq")?.code == 0;
-    ensure!(has_tools, "grpcurl or jq is not installed; run this test with `tests/run e2e`");
+    ensure!(has_tools, "grpcurl or jq is not installed; run this test with `tests/run`");
     let server = Server::bootstrap()?;
     let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]).apply(&server)?;
     let mut machine = server.machine("cp-1")?;

@@ -3,8 +3,9 @@
 //! and the group must recover promptly.
 //!
 //! Run one seed with `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test --workspace --test
-//! simulation`, or thousands with `tests/run long`. A failing seed is saved in `target/simulation`.
-//! Copy its `.json` file to `tests/vectors/simulation` to make it a regression test.
+//! simulation`, or thousands with `tests/run simulation-1`. A failing seed is saved in
+//! `target/simulation`. Copy its `.json` file to `tests/vectors/simulation` to make it a regression
+//! test.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -23,9 +24,9 @@ fn lock_planted_bug() -> MutexGuard<'static, ()> {
     PLANTED.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Number of seeds in the default test tier.
+/// Number of seeds that run by default.
 const SEEDS: u64 = 5;
-/// The end-to-end tier continues up to this seed.
+/// The ignored test continues up to this seed.
 const E2E_SEEDS: u64 = 50;
 
 fn setting(name: &str, otherwise: u64) -> u64 {
@@ -101,7 +102,7 @@ fn recorded_failing_seeds_now_pass() {
 /// Checks that the simulation detects each deliberately injected bug. Set `PLANTED_BUG=EarlyAck`,
 /// for example, to test only one.
 #[test]
-#[ignore = "long: needs the feature planted-bugs"]
+#[ignore = "e2e: needs the feature planted-bugs"]
 fn every_planted_bug_is_caught_within_five_hundred_seeds() {
     use muster_state::planted::{Bug, plant};
     use strum::VariantArray as _;

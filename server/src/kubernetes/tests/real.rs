@@ -109,7 +109,7 @@ pub(super) fn pki(lab: &Lab) -> muster_secrets::pki::ClusterPki {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: needs an API server"]
+#[ignore = "e2e: needs an API server"]
 async fn real_cluster_issues_certificate_only_to_token_holder() {
     let lab = lab_at(PORT);
     let mut world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;

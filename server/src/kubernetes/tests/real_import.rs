@@ -109,7 +109,7 @@ async fn check_survey(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguratio
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: needs an API server"]
+#[ignore = "e2e: needs an API server"]
 async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let lab = lab_at(PORT);
     let text = std::fs::read_to_string(lab.home().join("kube/super-admin.conf")).unwrap();

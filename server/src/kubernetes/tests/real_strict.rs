@@ -18,7 +18,7 @@ fn authenticates(lab: &Lab, token: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: needs an API server"]
+#[ignore = "e2e: needs an API server"]
 async fn strict_mode_on_a_real_cluster_approves_a_csr_only_if_no_other_csr_used_its_token() {
     let lab = lab_at(PORT);
     let world = World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await;

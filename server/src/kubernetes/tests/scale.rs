@@ -167,7 +167,7 @@ async fn swept(world: &Arc<World>, nodes: &[NodeId]) -> Duration {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: needs an API server"]
+#[ignore = "e2e: needs an API server"]
 async fn api_calls_per_node_stay_below_a_limit_when_a_thousand_nodes_join() {
     let lab = lab_at(PORT);
     let world = Arc::new(World::start(&pki(&lab), &format!("127.0.0.1:{PORT}")).await);

@@ -1,0 +1,66 @@
+#!/bin/bash
+# prepare.sh NEED…: installs the prerequisites of shards: Debian packages on the host, and everything else below target/. Requires root.
+#
+#   VERSION        the lab for this Kubernetes version, such as 1.34.3
+#   lab-tools      what some labs run on the host
+#   tools          the programs that the ignored Rust tests run
+#   browser        Chromium and axe-core
+#   fuzz           a C++ compiler for libFuzzer
+#   qemu           QEMU, and the tools that build its images
+#   boot-files     a Debian image, and the boot files with a release build of the agent
+#   packages       the release packages, in target/packages-under-test
+set -euo pipefail
+HERE=$(cd "$(dirname "$0")" && pwd) PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=tests/common.sh
+. "$HERE/common.sh"
+NEEDS=(lab-tools tools browser fuzz qemu boot-files packages)
+
+prepare_lab-tools() { install_packages age gpg gpg-agent nftables openssh-client python3-cryptography python3-venv swtpm; }
+
+prepare_tools() {
+  install_packages age curl dnsmasq-base e2fsprogs fdisk iproute2 jq mtools nftables openssl procps python3-venv swtpm zstd
+  tests/lab/prepare.sh --tool grpcurl seaweedfs
+  if [ ! -e target/python/bin/check-jsonschema ]; then
+    python3 -m venv target/python
+    target/python/bin/pip install --quiet --only-binary :all: check-jsonschema==0.40.0 grpcio-tools==1.86.1
+  fi
+  # Unpacked, because installing the package would start a service.
+  if [ ! -e target/prometheus/usr/bin/promtool ] && ! command -v promtool >/dev/null; then
+    mkdir -p target/prometheus
+    (cd target/prometheus && apt-get -qq update && apt-get download prometheus && dpkg-deb -x prometheus_*.deb .)
+  fi
+}
+
+prepare_browser() {
+  install_packages chromium chromium-driver
+  [ ! -e target/browser/package/axe.min.js ] || return 0
+  command -v npm >/dev/null || install_packages npm
+  mkdir -p target/browser
+  (cd target/browser && npm pack --silent axe-core@4.14.1 && tar xzf axe-core-*.tgz)
+}
+
+prepare_fuzz() { install_packages g++; }
+
+prepare_qemu() {
+  install_packages binutils busybox-static cpio debootstrap dnsmasq-base dosfstools e2fsprogs fdisk iproute2 ipxe ipxe-qemu kmod mmdebstrap mtools \
+    nftables openssh-client ovmf qemu-system-x86 swtpm zstd
+}
+
+# The tests prefer these boot files to their own agent, so they must never be stale.
+prepare_boot-files() { RELEASE=yes tests/network-boot/prepare.sh; }
+
+prepare_packages() {
+  install_packages cpio git jq rpm
+  rm -rf target/packages-under-test
+  deploy/package.sh --out target/packages-under-test
+}
+
+command -v apt-get >/dev/null || die "this needs Debian: apt-get is missing"
+cd "$HERE/.."
+mkdir -p target
+for need; do
+  case $need in
+  [0-9]*) tests/lab/prepare.sh "$need" ;;
+  *) is_among "$need" "${NEEDS[@]}" || usage; "prepare_$need" ;;
+  esac
+done
