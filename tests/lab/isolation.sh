@@ -68,5 +68,5 @@ capture muster cluster describe lab
 check_output 'limit of 320 bytes'
 check "it cost the leader less than 32 MiB" "$(($(peak_mib) - before < 32))" 1
 jq 'del(.metadata.resourceVersion)' "$WORK/map.json" | kubectl replace --validate=false -f -
-check_eventually 60 "the drift ends with the edit" 1 count '^Drifted False/' conditions lab
+check_eventually 60 "the drift ends with the edit" 0 count '^Drifted ' conditions lab
 verify_cluster 1 0
