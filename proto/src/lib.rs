@@ -160,6 +160,9 @@ pub mod etcd {
     include!("generated/zz_generated.etcdserverpb.rs");
 }
 
+/// The maximum number of approvals in one `ApproveNodes` request. The response has a node for each.
+pub const APPROVALS_MAX: usize = 1_000;
+
 /// The serialized `FileDescriptorSet` of all APIs, used for gRPC reflection and by the tests of the
 /// per-method access rules.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("generated/zz_generated.muster.bin");

@@ -8,6 +8,10 @@ use serde_json::Value;
 
 use crate::{ClusterSpec, document::item_key};
 
+/// The number of lines after which further changes to listed nodes are only counted. Such changes
+/// restart nothing, and a pool can have 50,000 of them.
+const LINES_MAX: usize = 2_000;
+
 type FieldChange = (String, Option<(String, String)>);
 
 fn line((path, values): FieldChange) -> String {
@@ -49,9 +53,19 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
             && matches!(part.as_str(), ".name" | ".path")
             && value.is_some_and(|value| path.ends_with(&format!("[{value}]")))
     };
+    let is_node_list =
+        path.strip_prefix("spec.pools[").and_then(|it| it.split_once(']')).is_some_and(|it| it.1 == ".nodes");
+    let mut omitted = 0;
     for part in names.iter().copied().filter(|part| !is_redundant(part)) {
-        let at = format!("{path}{part}");
-        compare(&at, old_parts.get(part).copied(), new_parts.get(part).copied(), lines);
+        let (old, new) = (old_parts.get(part).copied(), new_parts.get(part).copied());
+        if is_node_list && lines.len() >= LINES_MAX {
+            omitted += usize::from(old != new);
+        } else {
+            compare(&format!("{path}{part}"), old, new, lines);
+        }
+    }
+    if omitted > 0 {
+        lines.push((format!("{path}[{omitted} more]"), Some(("…".to_owned(), "…".to_owned()))));
     }
     if lines.len() == before {
         lines.push((path.to_owned(), None));
@@ -125,6 +139,17 @@ mod tests {
                 "spec.pools[worker].nodes[w1].match.uuid: (none) → 4c4c",
                 "spec.pools[worker].nodes[w2].name: (none) → w2",
             ]
+        );
+    }
+
+    #[test]
+    fn long_diff_counts_further_nodes_and_lists_all_other_changes() {
+        let old = json!({ "pools": [mk_pool("a", 0), mk_pool("b", 1)] });
+        let mut new = json!({ "pools": [mk_pool("a", 0), mk_pool("b", 2)] });
+        new["pools"][0]["nodes"] = (0..LINES_MAX + 5).map(|number| json!({ "name": format!("w{number}") })).collect();
+        assert_eq!(
+            changes(&old, &new)[LINES_MAX..],
+            ["spec.pools[a].nodes[5 more]: … → …", "spec.pools[b].count: 1 → 2"]
         );
     }
 

@@ -27,8 +27,10 @@ pub struct Limits {
     pub depth: usize,
     /// The length of all keys on the way to a value, in bytes.
     pub path_bytes: usize,
-    /// The number of values, including objects and lists. A parsed object takes about 700 bytes.
+    /// The number of values, including objects and lists.
     pub values: usize,
+    /// The number of objects. Each takes about 700 bytes.
+    pub objects: usize,
     /// The size of all keys and strings, in bytes.
     pub text_bytes: usize,
 }
@@ -43,20 +45,28 @@ impl Limits {
         depth: 16,
         path_bytes: 512,
         values: 4_096,
+        objects: 4_096,
         text_bytes: 256 << 10,
     };
-    /// Limits a whole cluster spec. Kubernetes supports 5,000 nodes, which take 30,000 values if each has
-    /// a name, an address and a MAC address. Only free-form fields can be nested deeply.
+    /// Limits a whole cluster spec. Kubernetes supports 5,000 nodes, and a listed node takes 2 objects and up
+    /// to 10 values. Only free-form fields can be nested deeply.
     pub const SPEC: Self = Self {
         subject: "a cluster file",
         depth: usize::MAX,
         path_bytes: usize::MAX,
-        values: 36_000,
+        values: 50_000,
+        objects: 11_000,
         text_bytes: 1 << 20,
     };
     /// Limits a machine's facts or its preflight report. It is far above what an agent sends.
-    pub const REPORT: Self =
-        Self { subject: "a machine's report", depth: 8, path_bytes: 1_024, values: 16_384, text_bytes: 1 << 20 };
+    pub const REPORT: Self = Self {
+        subject: "a machine's report",
+        depth: 8,
+        path_bytes: 1_024,
+        values: 16_384,
+        objects: 4_096,
+        text_bytes: 1 << 20,
+    };
 }
 
 /// A JSON value that is within the [`Limits`] of its kind.
@@ -92,18 +102,20 @@ impl Deref for Document {
 struct Usage {
     limits: Limits,
     values: usize,
+    objects: usize,
     text_bytes: usize,
 }
 
 impl Usage {
     fn new(limits: Limits) -> Self {
-        Self { limits, values: 0, text_bytes: 0 }
+        Self { limits, values: 0, objects: 0, text_bytes: 0 }
     }
 
     /// Counts `value`, which is inside `depth` containers whose keys take `path_bytes`. The field of
     /// an error is relative to `value`.
     fn add(&mut self, value: &Value, depth: usize, path_bytes: usize) -> Result<(), Fault> {
         self.values += 1;
+        self.objects += usize::from(value.is_object());
         self.text_bytes += value.as_str().map_or(0, str::len);
         let (max, subject) = (self.limits, self.limits.subject);
         let fault = |limit| Err(Fault { field: String::new(), problem: format!("exceeds the limit of {limit}") });
@@ -113,6 +125,8 @@ impl Usage {
             return fault(format!("{} bytes for the path of a field", max.path_bytes));
         } else if self.values > max.values {
             return fault(format!("{} values for {subject}", max.values));
+        } else if self.objects > max.objects {
+            return fault(format!("{} objects for {subject}", max.objects));
         } else if self.text_bytes > max.text_bytes {
             return fault(format!("{} bytes for {subject}", max.text_bytes));
         }
@@ -216,8 +230,8 @@ mod tests {
     fn typed_fields_count_towards_the_size_of_a_spec() {
         let spec = ClusterSpec { maintenance: vec![String::new(); Limits::SPEC.values], ..ClusterSpec::default() };
         let error = spec.check_size().unwrap_err();
-        assert!(error.field.starts_with("spec.maintenance[35"), "{error}");
-        assert_eq!(error.problem, "exceeds the limit of 36000 values for a cluster file");
+        assert!(error.field.starts_with("spec.maintenance[49"), "{error}");
+        assert_eq!(error.problem, "exceeds the limit of 50000 values for a cluster file");
         assert_eq!(ClusterSpec::from_value(spec.to_json()).err(), Some(error));
     }
 }

@@ -15,7 +15,9 @@ mod nodes;
 mod regression_tests;
 mod values;
 
-use muster_cluster::{ClusterSpec, Fault};
+use std::{cell::LazyCell, collections::BTreeSet};
+
+use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
 
 pub use networks::{address_overlap_warning, pod_subnet_mismatch, unusable_address};
 pub use nodes::check_node_name;
@@ -65,39 +67,47 @@ fn findings(spec: &ClusterSpec) -> Vec<(Severity, Fault)> {
     let mut found = Findings::default();
     networks::check(spec, &mut found);
     nodes::check(spec, &mut found);
-    check_values(spec, &mut found);
+    let hosts = LazyCell::new(|| known(spec));
+    check_values((&spec.kubeadm, &spec.kubernetes.version), &|| &hosts, &mut found);
     components::check(spec, &mut found);
     kubelet::check(spec, &mut found);
-    check_pool_kubelets(spec, &mut found);
+    check_pool_kubelets(spec, &|| &hosts, &mut found);
     found.0
 }
 
 /// Finds node-specific values, invalid values, and fields that Muster cannot validate.
-fn check_values(spec: &ClusterSpec, found: &mut Findings) {
-    if spec.kubeadm.trees().iter().all(|(_, tree)| tree.is_null()) {
+fn check_values<'a>(
+    (fields, version): (&KubeadmFields, &str),
+    hosts: &dyn Fn() -> &'a ClusterHosts,
+    found: &mut Findings,
+) {
+    if fields.trees().iter().all(|(_, tree)| tree.is_null()) {
         return;
     }
-    for one in node_specific_flags::find(&spec.kubeadm, &known(spec)) {
+    for one in node_specific_flags::find(fields, hosts()) {
         let severity = if one.is_certain { Severity::Refused } else { Severity::Warning };
         found.add(severity, &format!("kubeadm.{}", one.path), one.reason);
     }
-    values::check(&spec.kubeadm, found);
-    if let Ok(version) = KubernetesVersion::parse(&spec.kubernetes.version) {
-        unknown_fields(&version, &spec.kubeadm).into_iter().for_each(|field| found.warn(&field.path, field.reason));
+    values::check(fields, found);
+    if let Ok(version) = KubernetesVersion::parse(version) {
+        unknown_fields(&version, fields).into_iter().for_each(|field| found.warn(&field.path, field.reason));
     }
 }
 
 /// Validates each pool's effective kubelet settings. Records only the problems that the pool's
 /// overrides introduce.
-fn check_pool_kubelets(spec: &ClusterSpec, found: &mut Findings) {
+fn check_pool_kubelets<'a>(spec: &ClusterSpec, hosts: &dyn Fn() -> &'a ClusterHosts, found: &mut Findings) {
     let mut effective = None;
+    let general: BTreeSet<_> = found.0.iter().map(|(_, it)| (it.field.clone(), it.problem.clone())).collect();
     for (at, pool) in spec.pools.iter().enumerate().filter(|(_, pool)| pool.kubelet.is_object()) {
         let effective = effective.get_or_insert_with(|| spec.clone());
         effective.kubeadm.kubelet = kubelet_fields(spec, pool);
         let mut own = Findings::default();
-        check_values(effective, &mut own);
+        // Only findings about the kubelet's fields are used.
+        let fields = KubeadmFields { kubelet: effective.kubeadm.kubelet.clone(), ..KubeadmFields::default() };
+        check_values((&fields, &spec.kubernetes.version), hosts, &mut own);
         kubelet::check(effective, &mut own);
-        own.0.retain(|finding| !found.0.contains(finding));
+        own.0.retain(|(_, it)| !general.contains(&(it.field.clone(), it.problem.clone())));
         for (severity, Fault { field, problem }) in own.0 {
             if let Some(rest) = field.strip_prefix("spec.kubeadm.kubelet") {
                 found.add(severity, &format!("pools[{at}].kubelet{rest}"), problem);
@@ -111,7 +121,7 @@ pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
     let nodes = spec.named_nodes().map(|(_, node)| {
         node.address.split(',').chain([node.name.as_str()]).map(str::to_owned).collect::<Vec<String>>()
     });
-    ClusterHosts { nodes: nodes.collect(), endpoint: spec.endpoint_host().to_owned() }
+    ClusterHosts::new(nodes.collect(), spec.endpoint_host().to_owned())
 }
 
 /// Returns the cross-field validation errors in `spec`.
@@ -122,8 +132,7 @@ pub(crate) fn known(spec: &ClusterSpec) -> ClusterHosts {
 pub fn refusals(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> Vec<Fault> {
     // List entries may be reordered, so ignore their indices.
     let key = |fault: &Fault| (fault.field.replace(|c: char| c.is_ascii_digit(), ""), fault.problem.clone());
-    let before: std::collections::BTreeSet<_> =
-        running.map(findings).unwrap_or_default().iter().map(|(_, fault)| key(fault)).collect();
+    let before: BTreeSet<_> = running.map(findings).unwrap_or_default().iter().map(|(_, fault)| key(fault)).collect();
     let is_refused = |(severity, fault): &(Severity, Fault)| match severity {
         Severity::Refused => !before.contains(&key(fault)),
         Severity::ErrorBeforeInit => running.is_none(),

@@ -291,7 +291,7 @@ impl Survey {
             nodes.extend(names.map(|name| vec![name.to_owned()]));
         }
         let endpoint = node_specific_flags::host(&configuration.control_plane_endpoint).to_owned();
-        ClusterHosts { nodes, endpoint }
+        ClusterHosts::new(nodes, endpoint)
     }
 }
 

@@ -19,6 +19,9 @@ const JSON_BYTES_MAX: usize = 2 << 20;
 /// A parsed document takes up to 100 times the memory of its text. Large CustomResourceDefinitions
 /// have about 25,000.
 const DOCUMENT_NODES_MAX: usize = 60_000;
+/// The maximum number of YAML documents in all files. With the limit on aliases, it bounds the time to
+/// parse them.
+const DOCUMENTS_MAX: usize = 1_024;
 
 const ADVICE: &str = "keep the network plugin here, and apply the rest with kubectl";
 
@@ -36,7 +39,7 @@ impl Objects {
     /// Returns a message with the file name and position if a file is invalid, or if the files are
     /// too large.
     pub fn read<'a>(files: impl IntoIterator<Item = (&'a str, &'a str)>) -> Result<Self, String> {
-        let (mut objects, mut bytes) = (Self::default(), 0);
+        let (mut objects, mut bytes, mut documents) = (Self::default(), 0, 0);
         for (name, text) in files {
             bytes += text.len();
             if bytes > FILES_BYTES_MAX {
@@ -45,14 +48,18 @@ impl Objects {
                     FILES_BYTES_MAX >> 20
                 ));
             }
-            objects.read_file(text).map_err(|problem| format!("{name}: {problem}"))?;
+            objects.read_file(text, &mut documents).map_err(|problem| format!("{name}: {problem}"))?;
         }
         Ok(objects)
     }
 
-    fn read_file(&mut self, text: &str) -> Result<(), String> {
+    fn read_file(&mut self, text: &str, documents: &mut usize) -> Result<(), String> {
         let (mut reader, mut number) = (text.as_bytes(), 0);
         for document in serde_saphyr::read_with_options::<_, Value>(&mut reader, parser_options()) {
+            *documents += 1;
+            if *documents > DOCUMENTS_MAX {
+                return Err(format!("the manifests exceed the limit of {DOCUMENTS_MAX} YAML documents: {ADVICE}"));
+            }
             for object in list_items(document.map_err(|error| describe(&error))?) {
                 number += 1;
                 check_object(&object).map_err(|problem| format!("object {number} {problem}"))?;
@@ -168,6 +175,7 @@ fn parser_options() -> serde_saphyr::Options {
         emit_comments: false,
         legacy_octal_numbers: true,
         duplicate_keys: serde_saphyr::DuplicateKeyPolicy::LastWins,
+        alias_limits: serde_saphyr::alias_limits! { max_total_replayed_events: 4_096 },
         budget: serde_saphyr::budget! {
             max_nodes: DOCUMENT_NODES_MAX,
             max_total_scalar_bytes: FILES_BYTES_MAX,
@@ -242,6 +250,8 @@ mod tests {
         assert_eq!(read(&object(DOCUMENT_NODES_MAX / 2).repeat(2)).unwrap().count(), 2);
         let error = read(&object(DOCUMENT_NODES_MAX)).err().unwrap();
         assert!(error.starts_with("cni.yaml: the YAML document at line 5 exceeds the limit of 60000"), "{error}");
+        let error = read(&"{kind: List, items: []}\n---\n".repeat(DOCUMENTS_MAX + 1)).err().unwrap();
+        assert!(error.contains("limit of 1024 YAML documents"), "{error}");
     }
 
     #[test]

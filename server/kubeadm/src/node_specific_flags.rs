@@ -4,8 +4,11 @@
 //! The flags that Muster itself sets on each node (`node-ip`, `hostname-override`, `provider-id`)
 //! are not checked here. Schema validation rejects them.
 
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use aho_corasick::AhoCorasick;
 use muster_cluster::KubeadmFields;
 use serde_json::Value;
 
@@ -115,10 +118,37 @@ pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 /// The known node names, node addresses and endpoint of a cluster.
 #[derive(Debug, Default)]
 pub(crate) struct ClusterHosts {
-    /// The names and addresses of each node.
-    pub(crate) nodes: Vec<Vec<String>>,
+    /// The numbers of the nodes that have each name or address.
+    marks: Vec<(String, Vec<usize>)>,
+    /// Finds all of `marks` in one pass over a value. Few specs need it.
+    searcher: OnceCell<Option<AhoCorasick>>,
     /// The host of the cluster's endpoint.
-    pub(crate) endpoint: String,
+    endpoint: String,
+}
+
+impl ClusterHosts {
+    /// Takes the names and addresses of each node, and the host of the cluster's endpoint.
+    pub(crate) fn new(nodes: Vec<Vec<String>>, endpoint: String) -> Self {
+        let mut marks = BTreeMap::<_, Vec<_>>::new();
+        for (number, node) in nodes.into_iter().enumerate() {
+            node.into_iter().filter(|it| !it.is_empty()).for_each(|it| marks.entry(it).or_default().push(number));
+        }
+        Self { marks: marks.into_iter().collect(), searcher: OnceCell::new(), endpoint }
+    }
+
+    /// Counts, up to 2, the nodes whose name or address `text` contains as a whole word, not as part of a
+    /// longer word or number.
+    fn mentioned_in(&self, text: &str) -> usize {
+        // A longer value is no path or host name (PATH_MAX).
+        let text = if text.len() > 4_096 { "" } else { text };
+        let searcher = self.searcher.get_or_init(|| AhoCorasick::new(self.marks.iter().map(|(mark, _)| mark)).ok());
+        let is_inner = |ch: char| ch.is_ascii_alphanumeric();
+        let found = searcher.iter().flat_map(|searcher| searcher.find_overlapping_iter(text));
+        let whole =
+            found.filter(|at| !text[..at.start()].ends_with(is_inner) && !text[at.end()..].starts_with(is_inner));
+        let mut nodes = whole.flat_map(|at| &self.marks[at.pattern().as_usize()].1);
+        nodes.next().map_or(0, |first| 1 + usize::from(nodes.any(|other| other != first)))
+    }
 }
 
 /// A node-specific value found in cluster-wide settings.
@@ -174,8 +204,7 @@ fn classify_value(kind: Kind, value: &str, known: &ClusterHosts) -> Option<(&'st
     if value.is_empty() || value.contains("$(") {
         return None;
     }
-    let mentioned =
-        || known.nodes.iter().filter(|identifiers| identifiers.iter().any(|mark| mentions(value, mark))).count();
+    let mentioned = || known.mentioned_in(value);
     match kind {
         Announces if value == known.endpoint && mentioned() == 0 => Some((ENDPOINTS, false)),
         Listens | Announces => (!value.split(',').map(host).all(is_local_host)).then_some((AN_ADDRESS, true)),
@@ -204,11 +233,4 @@ pub(crate) fn host(text: &str) -> &str {
 pub(crate) fn is_local_host(host: &str) -> bool {
     let is_local = |address: IpAddr| address.is_unspecified() || address.is_loopback();
     host.is_empty() || host == "localhost" || host.parse().is_ok_and(is_local)
-}
-
-/// Checks whether `text` contains `mark` as a whole word, not as part of a longer word or number.
-fn mentions(text: &str, mark: &str) -> bool {
-    let is_inner = |ch: char| ch.is_ascii_alphanumeric();
-    let is_whole = |at: usize| !text[..at].ends_with(is_inner) && !text[at + mark.len()..].starts_with(is_inner);
-    !mark.is_empty() && text.match_indices(mark).any(|(at, _)| is_whole(at))
 }

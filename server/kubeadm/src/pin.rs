@@ -77,7 +77,8 @@ pub fn pins_of_file(content: &[u8]) -> Result<Vec<Pin>, PinError> {
 
 /// Returns the deduplicated certificates in `clusters[].cluster.certificate-authority-data`.
 fn cas_of_kubeconfig(text: &str) -> Vec<u8> {
-    let Ok(tree) = crate::live_document::parse("kubeconfig", text) else { return Vec::new() };
+    let options = serde_saphyr::options! { with_snippet: false };
+    let Ok(tree) = serde_saphyr::from_str_with_options::<serde_json::Value>(text, options) else { return Vec::new() };
     let mut cas: Vec<Vec<u8>> = Vec::new();
     for cluster in tree["clusters"].as_array().into_iter().flatten() {
         let data = cluster["cluster"]["certificate-authority-data"].as_str();

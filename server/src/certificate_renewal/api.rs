@@ -20,7 +20,5 @@ pub(crate) async fn renew(server: &Server, request: Request<RenewCertificatesReq
         .propose_for(request, RenewCertificates { cluster: id.clone(), force })
         .await
         .map_err(propose_status)?;
-    let now_ms = server.store.now_ms();
-    let shown = server.store.read(|state| state.cluster(&id).map(|found| clusters::wire::render(state, found, now_ms)));
-    shown.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+    clusters::wire::read(&server.store, &id).map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }

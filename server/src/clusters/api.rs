@@ -152,10 +152,7 @@ pub(crate) async fn delete(server: &Server, request: Request<DeleteClusterReques
 
 /// Renders the cluster's current state, or only its id if the cluster no longer exists.
 pub(crate) fn view(server: &Server, id: &ClusterId) -> Cluster {
-    let now_ms = server.store.now_ms();
-    let found =
-        server.store.read(|state| state.clusters.get(id).map(|cluster| super::wire::render(state, cluster, now_ms)));
-    found.unwrap_or_else(|| Cluster { id: id.to_string(), ..Cluster::default() })
+    super::wire::read(&server.store, id).unwrap_or_else(|_| Cluster { id: id.to_string(), ..Cluster::default() })
 }
 
 pub(crate) async fn remove_etcd_member(

@@ -48,8 +48,14 @@ pub fn check_cross_field(spec: &ClusterSpec, running: Option<&ClusterSpec>) -> R
     Err(OperationError::invalid(&first.field, all.join(". ")))
 }
 
-/// Returns warnings about questionable values in a cluster spec. An example is a subnet that
-/// contains the address of a known machine or Muster server.
+/// Returns warnings about a cluster spec's values that conflict with each other. This reads the whole
+/// spec, so do not hold the state's lock.
+pub fn cross_field_warnings(spec: &ClusterSpec) -> Vec<String> {
+    cross_field_validation::format_faults(&cross_field_validation::warnings(spec))
+}
+
+/// Returns warnings about a cluster spec's values that conflict with the fleet. An example is a subnet
+/// that contains the address of a known machine or Muster server.
 pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
     let own = || id.into_iter().flat_map(|id| state.nodes_of(id));
     let is_new = !id.and_then(|id| state.clusters.get(id)).is_some_and(|cluster| cluster.initialised);
@@ -63,7 +69,7 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
     let machines = own().chain(waiting.into_iter().flatten());
     let machines = machines.filter_map(|node| node.facts.addresses.first()?.parse().ok());
     let servers = state.servers.values().filter_map(|server| server.address.parse::<Endpoint>().ok()?.address());
-    let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(spec));
+    let mut warnings = Vec::new();
     let uses_own_repositories = |pool: &&Pool| {
         pool.install.software == Some(SoftwareSource::Packages) && spec.kubernetes.package_repository.is_none()
     };

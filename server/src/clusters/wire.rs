@@ -10,12 +10,14 @@ use muster_proto::admin::v1::{
 };
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
-    NodeName, State,
+    ClusterId, NodeName, Refusal, State,
+    limits::POOLS_MAX,
     record::{Cluster, ClusterSpec, Credentials, ManifestsOutcome, Node, Role},
 };
 
 use super::spec;
 use crate::api::wire::time::timestamp;
+use crate::store::StateStore;
 use crate::{certificate_renewal, etcd_backup, maintenance};
 use crate::{context::OperationError, maintenance::cluster_version};
 
@@ -23,6 +25,10 @@ use crate::{context::OperationError, maintenance::cluster_version};
 /// later.
 pub fn parse_spec(wire: Option<WireSpec>) -> Result<ClusterSpec, OperationError> {
     let wire = wire.filter(|spec| *spec != WireSpec::default());
+    // Some checks are repeated for each pool.
+    if wire.as_ref().is_some_and(|spec| spec.pools.len() > POOLS_MAX) {
+        return Err(OperationError::invalid("spec.pools", format!("exceeds the limit of {POOLS_MAX} pools")));
+    }
     let json = wire.ok_or_else(|| OperationError::invalid("spec", "is required"))?.to_json();
     let spec = ClusterSpec::from_value(json).map_err(|fault| OperationError::invalid(fault.field, fault.problem))?;
     // An imported cluster's stored feature gates are merged into these before the spec is checked.
@@ -42,9 +48,28 @@ pub fn parse_node_name(field: &str, text: &str) -> Result<NodeName, OperationErr
     checked.map_err(|problem| OperationError::invalid(field, problem))
 }
 
+/// Reads a cluster as [`render`] does, but converts its spec outside the state's lock.
+///
+/// # Errors
+/// Returns [`Refusal::NotFound`] if the cluster does not exist.
+pub fn read(store: &StateStore, id: &ClusterId) -> Result<Wire, Refusal> {
+    let now_ms = store.now_ms();
+    let found = store.read(|state| state.cluster(id).map(|it| (render_status(state, it, now_ms), it.spec.clone())));
+    found.map(|(status, spec)| with_spec(status, &spec))
+}
+
 /// Converts a cluster to its API message. The message never contains private keys, even in
 /// encrypted form.
 pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
+    with_spec(render_status(state, cluster, now_ms), &cluster.spec)
+}
+
+fn with_spec(status: Wire, spec: &ClusterSpec) -> Wire {
+    let warnings = [spec::cross_field_warnings(spec), status.warnings].concat();
+    Wire { spec: Some(spec.into()), warnings, ..status }
+}
+
+fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let ca = cluster.certificates.iter().find(|certificate| certificate.name == CA_CRT);
     let expiry = cluster.certificates.iter().map(|certificate| CertificateExpiry {
         name: certificate.name.clone(),
@@ -54,7 +79,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let warnings = spec::warnings(cluster, now_ms).into_iter().chain(of_values);
     Wire {
         id: cluster.id.to_string(),
-        spec: Some((&cluster.spec).into()),
+        spec: None,
         running_version: cluster_version::observed(cluster).map(|it| it.to_string()).unwrap_or_default(),
         revision: cluster.revision,
         resource_version: super::api::apply::resource_version(cluster),

@@ -17,6 +17,9 @@ pub(super) const RESPONSE_BYTES_MAX: usize = 16 * MIB;
 /// The maximum size of one object in a watch. An API server accepts requests of up to 3 MiB and
 /// adds managed fields to the object.
 pub(super) const OBJECT_BYTES_MAX: usize = 4 * MIB;
+/// The maximum estimated memory of a response or a watched object once it is parsed. JSON with tiny
+/// objects takes 100 times its size, and the largest healthy list page about 12 times.
+const PARSED_BYTES_MAX: usize = 256 * MIB;
 
 /// The error returned when an API server response exceeds the size limit.
 #[derive(Debug, thiserror::Error)]
@@ -46,34 +49,48 @@ pub(super) struct Bounded<B> {
     body: B,
     is_watch: bool,
     left: usize,
+    /// The estimated memory of what has been read, once it is parsed.
+    parsed_bytes: usize,
+    previous: u8,
 }
 
 impl<B> Bounded<B> {
     fn new(body: B, is_watch: bool) -> Self {
-        Self { body, is_watch, left: Self::bytes_max(is_watch) }
+        Self { body, is_watch, left: Self::bytes_max(is_watch), parsed_bytes: 0, previous: 0 }
     }
 
     fn bytes_max(is_watch: bool) -> usize {
         if is_watch { OBJECT_BYTES_MAX } else { RESPONSE_BYTES_MAX }
     }
 
-    /// Counts the length of `data` against the response size limit. Returns `None` if the limit is
+    /// Counts `data` against the limits on size and memory. Returns `None` if one of them is
     /// exceeded.
     fn count(&mut self, data: &[u8]) -> Option<()> {
-        if !self.is_watch {
-            self.left = self.left.checked_sub(data.len())?;
-            return Some(());
-        }
-        for (number, part) in data.split(|byte| *byte == b'\n').enumerate() {
-            if number > 0 {
-                self.left = OBJECT_BYTES_MAX;
+        for &byte in data {
+            if self.is_watch && byte == b'\n' {
+                (self.left, self.parsed_bytes) = (OBJECT_BYTES_MAX, 0);
+                continue;
             }
-            self.left = self.left.checked_sub(part.len())?;
+            self.left = self.left.checked_sub(1)?;
+            // These are the allocations of `serde_json::Value`. Punctuation in strings only adds to the estimate.
+            self.parsed_bytes += match (std::mem::replace(&mut self.previous, byte), byte) {
+                (b'{', b'}') => 0,
+                (b'{', _) => 640,
+                (b'[', _) => 128,
+                (b',', _) => 64,
+                _ => 0,
+            };
+            if self.parsed_bytes > PARSED_BYTES_MAX {
+                return None;
+            }
         }
         Some(())
     }
 
     fn too_long(&self) -> BoxError {
+        if self.parsed_bytes > PARSED_BYTES_MAX {
+            return Box::new(TooLong { what: "the parsed form of a response", bytes_max: PARSED_BYTES_MAX });
+        }
         let what = if self.is_watch { "an object" } else { "a response" };
         Box::new(TooLong { what, bytes_max: Self::bytes_max(self.is_watch) })
     }
@@ -107,5 +124,22 @@ where
 
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_response_with_many_tiny_objects_is_refused() {
+        let (mut response, mut watch) = (Bounded::new((), false), Bounded::new((), true));
+        let line = r#"{"":{"":{"":{"":1}}}},"#.repeat(60_000) + "\n";
+        assert!(response.count(line.as_bytes()).is_some() && response.count(line.as_bytes()).is_none());
+        assert_eq!(
+            response.too_long().to_string(),
+            "the parsed form of a response from the API server exceeds 256 MiB"
+        );
+        assert!(watch.count(line.as_bytes()).is_some() && watch.count(line.as_bytes()).is_some());
     }
 }

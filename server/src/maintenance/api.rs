@@ -157,8 +157,5 @@ pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRol
 }
 
 pub(crate) fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
-    let now_ms = server.store.now_ms();
-    let rendered =
-        server.store.read(|state| state.cluster(id).map(|found| clusters::wire::render(state, found, now_ms)));
-    rendered.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+    clusters::wire::read(&server.store, id).map(Response::new).map_err(|refusal| propose_status(refusal.into()))
 }

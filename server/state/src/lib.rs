@@ -45,6 +45,7 @@ pub mod drift;
 pub mod enrolment;
 pub mod etcd;
 pub mod etcd_backup;
+mod event_budget;
 pub mod facts;
 pub mod fleet;
 mod hash;

@@ -87,11 +87,9 @@ pub const BOOTSTRAP_TOKENS_MAX: usize = 200_000;
 /// The maximum number of events about the misuse of one token. Further misuses are only counted, so
 /// that an attacker cannot push other events out of the event history.
 pub const MISUSE_EVENTS_MAX: u32 = 16;
-/// The maximum number of events about one node among the last [`NODE_EVENTS_WINDOW`] events of an hour.
-/// A join has about 20. In a quiet fleet, a node needs more than 2 days to push out all other events.
-pub const NODE_EVENTS_MAX: usize = 200;
-/// The number of recent events in which those of a node are counted.
-pub const NODE_EVENTS_WINDOW: usize = 1_000;
+/// The maximum number of events per node, reason and hour. A join attempt changes the phase about 8
+/// times.
+pub const NODE_EVENTS_MAX: usize = 60;
 /// The maximum number of events that are kept, about 300 bytes each. The oldest are dropped.
 pub const EVENTS_MAX: usize = 10_000;
 /// The number of audit records kept in the state, about 300 bytes each. Servers write them to disk

@@ -5,7 +5,7 @@ use strum::{IntoStaticStr, VariantArray};
 
 /// The reason code of an event. Each variant has a value of the same name in `Event.Reason` in
 /// `admin.proto`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr, VariantArray)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, IntoStaticStr, VariantArray)]
 pub enum Reason {
     /// A node entered another phase.
     PhaseChanged,

@@ -145,6 +145,9 @@ pub struct State {
     /// Indexes of the nodes, rebuilt from `nodes`.
     #[serde(skip)]
     pub(crate) index: Index,
+    /// The number of events per node, rebuilt from `events`.
+    #[serde(skip)]
+    pub(crate) event_budget: crate::event_budget::EventBudget,
     #[serde(skip)]
     pub(crate) changes: Vec<Change>,
 }
@@ -156,12 +159,6 @@ pub struct Context {
     pub now_ms: u64,
     /// The maximum size of a snapshot, in bytes.
     pub(crate) room: u64,
-}
-
-/// Whether a warning already says that a node's events are being omitted.
-enum Omission {
-    Reported,
-    Unreported,
 }
 
 impl State {
@@ -242,6 +239,7 @@ impl State {
     pub(crate) fn reindex(&mut self) {
         self.replies_by_age = self.replies.iter().map(|(key, stored)| (stored.at_ms, key.clone())).collect();
         self.index = Index::of(&self.nodes, &self.removed_nodes);
+        self.event_budget = crate::event_budget::EventBudget::of(&self.events);
     }
 
     /// Looks up a node by cluster and name, using the index.
@@ -306,48 +304,16 @@ impl State {
         cluster: Option<ClusterId>,
         node: Option<NodeId>,
     ) {
-        match node.as_ref().filter(|_| cluster.is_some()).map_or(Ok(()), |id| self.check_event_budget(id, reason)) {
-            Ok(()) => self.push_event(warning, reason, message, cluster, node),
-            Err(Omission::Unreported) => {
-                let text = crate::message::msg::node_events_suppressed(&limits::NODE_EVENTS_MAX);
-                self.push_event(true, Reason::NodeEventsOmitted, text, cluster, node);
-            }
+        let (sequence, at_ms) = (self.last_event + 1, self.now_ms);
+        let event = Event { sequence, at_ms, warning, reason, message, cluster, node: node.clone(), server: None };
+        let Some(event) = self.event_budget.take(event) else {
             // A command is audited only if it announces a change.
-            Err(Omission::Reported) => self.changes.extend(node.map(Change::Node)),
-        }
-    }
-
-    fn check_event_budget(&self, node: &NodeId, reason: Reason) -> Result<(), Omission> {
-        // A node must not be able to hide what users do about it.
-        if matches!(reason, Reason::NodeLocked | Reason::NodeUnlocked | Reason::NodeRemoved) {
-            return Ok(());
-        }
-        let recent = self.events.iter().rev().take(limits::NODE_EVENTS_WINDOW);
-        let recent = recent.take_while(|event| self.now_ms.saturating_sub(event.at_ms) < 3_600_000);
-        let mut own = recent.filter(|event| event.node.as_ref() == Some(node));
-        if own.clone().count() < limits::NODE_EVENTS_MAX {
-            Ok(())
-        } else if own.any(|event| event.reason == Reason::NodeEventsOmitted) {
-            Err(Omission::Reported)
-        } else {
-            Err(Omission::Unreported)
-        }
-    }
-
-    fn push_event(
-        &mut self,
-        warning: bool,
-        reason: Reason,
-        message: Message,
-        cluster: Option<ClusterId>,
-        node: Option<NodeId>,
-    ) {
-        self.last_event += 1;
-        let (sequence, at_ms) = (self.last_event, self.now_ms);
-
-        self.events.push_back(Event { sequence, at_ms, warning, reason, message, cluster, node, server: None });
+            return self.changes.extend(node.map(Change::Node));
+        };
+        self.last_event = sequence;
+        self.events.push_back(event);
         while self.events.len() > limits::EVENTS_MAX {
-            self.events.pop_front();
+            self.events.pop_front().inspect(|oldest| self.event_budget.release(oldest));
         }
         self.changes.push(Change::Event(sequence));
     }

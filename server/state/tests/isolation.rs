@@ -236,19 +236,19 @@ fn node_cannot_take_the_identifiers_of_another_node_or_become_simulated() {
 }
 
 #[test]
-fn events_are_limited_per_node_and_hour_but_a_lock_is_reported() {
+fn events_are_limited_per_node_reason_and_hour() {
     let mut world = mk_fleet();
     let count = |world: &World, reason| world.state.events.iter().filter(|event| event.reason == reason).count();
     for round in 1..=2 {
         world.now_ms += world::HOUR_MS;
-        let before = world.state.last_event;
         for boot in 0..limits::NODE_EVENTS_MAX + 20 {
             let hello = RecordHello { boot_id: boot.to_string(), ..world::hello(&id(WORKER), facts(WORKER)) };
             world.state.apply_command(world.now_ms, hello).unwrap();
         }
-        assert_eq!(world.state.last_event - before, limits::NODE_EVENTS_MAX as u64 + 1);
+        assert_eq!(count(&world, Reason::NodeRebooted), round * limits::NODE_EVENTS_MAX);
         assert_eq!(count(&world, Reason::NodeEventsOmitted), round);
     }
+    assert!(State::from_snapshot(&world.state.to_snapshot().unwrap()).unwrap() == world.state);
     world.done(LockNode { node: id(WORKER), reason: String::new() });
     assert_eq!(count(&world, Reason::NodeLocked), 1);
 }

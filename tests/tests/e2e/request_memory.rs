@@ -107,15 +107,17 @@ fn cluster_files(bench: &Bench) -> Result<()> {
         let kubelet = json!({ "logging": { "k".repeat(320): { "k".repeat(130): fields } } });
         mk_request("fields", json!({ "kubeadm": { "kubelet": kubelet } }))
     })?;
-    bench.measure_cluster_file("5,000 named nodes", |version| {
+    bench.measure_cluster_file("5,400 named nodes", |version| {
         let node = |number: u16| {
             let [high, low] = number.to_be_bytes();
             let (address, mac) =
                 (format!("172.{}.{high}.{low}", 16 + version), format!("02:00:00:0{version}:{high:02x}:{low:02x}"));
-            json!({ "name": format!("worker-{number}"), "address": address, "match": { "mac": [mac] } })
+            json!({ "name": format!("worker-{number}"), "address": address, "match": { "mac": [mac], "serial": format!("{version}-{number}"), "asset": format!("{version}-{number}"), "hostname": format!("h{version}-{number}") } })
         };
-        let nodes: Value = (1..=5_000).map(node).collect();
-        mk_request("named", json!({ "pools": [{ "name": "w", "role": "worker", "nodes": nodes }] }))
+        let nodes: Vec<Value> = (1..=5_400).map(node).collect();
+        let pool = |(name, nodes)| json!({ "name": name, "role": "worker", "nodes": nodes });
+        let pools: Value = ["a", "b"].into_iter().zip(nodes.chunks(2_700)).map(pool).collect();
+        mk_request("named", json!({ "pools": pools }))
     })?;
     bench.measure_cluster_file("2 MiB of manifests with tiny objects", |version| {
         let list = format!("{{a: {version}}},").repeat(19_900);

@@ -95,14 +95,18 @@ pub(super) async fn approve_each(
     Ok(Exit::Done)
 }
 
-/// Approves machines in one call. Returns, for each request, the approved node or the refusal.
+/// Approves machines in batches. Returns, for each request, the approved node or the refusal.
 pub(crate) async fn approve_all(
     session: &Session,
     approvals: &[ApproveNodeRequest],
 ) -> Result<Vec<Result<Node, String>>, Failure> {
-    let request = ApproveNodesRequest { approvals: approvals.to_vec() };
-    let response = session.call(async |client| client.nodes().approve_nodes(request.clone()).await).await?;
-    Ok(response.approvals.into_iter().map(|it| it.node.ok_or_else(|| plain(&it.refusal))).collect())
+    let mut results = Vec::new();
+    for batch in approvals.chunks(muster_proto::APPROVALS_MAX) {
+        let request = ApproveNodesRequest { approvals: batch.to_vec() };
+        let response = session.call(async |client| client.nodes().approve_nodes(request.clone()).await).await?;
+        results.extend(response.approvals.into_iter().map(|it| it.node.ok_or_else(|| plain(&it.refusal))));
+    }
+    Ok(results)
 }
 
 fn table(all: &[RecognisedMachine<'_>]) -> Table {

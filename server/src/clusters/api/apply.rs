@@ -253,7 +253,7 @@ pub(super) async fn manifests(
 /// Returns the warnings about the spec's values, formatted as notes.
 fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<String> {
     let warnings = server.store.read(|state| spec::value_warnings(state, spec, id));
-    warnings.iter().map(|warning| format!("warning: {warning}")).collect()
+    spec::cross_field_warnings(spec).iter().chain(&warnings).map(|warning| format!("warning: {warning}")).collect()
 }
 
 /// Returns a warning if unexpired `kubeadm join` commands still point to the cluster's old

@@ -53,6 +53,10 @@ pub(crate) async fn approve_all(
     request: Request<ApproveNodesRequest>,
 ) -> RpcResult<ApproveNodesResponse> {
     let (metadata, extensions, body) = request.into_parts();
+    if body.approvals.len() > muster_proto::APPROVALS_MAX {
+        let problem = format!("exceeds the limit of {} in one request; send several", muster_proto::APPROVALS_MAX);
+        return Err(operation_status(OperationError::invalid("approvals", problem)));
+    }
     let approve_one = |approval| {
         let request = Request::from_parts(metadata.clone(), extensions.clone(), approval);
         async move {

@@ -5,8 +5,8 @@ use crate::message::messages;
 messages! {
     locked_by_user() = "locked by a user";
     job_node_locked() = "its node was locked";
-    node_events_suppressed(max) =
-        "more than {max} events about this node in an hour; further events are suppressed: check its agent, or lock it";
+    node_events_suppressed(max, reason) =
+        "more than {max} {reason} events about this node in an hour; further ones are suppressed: check its agent, or lock it";
     node_rebooted() = "the machine has rebooted";
     cannot_remove_only_control_plane(node) =
         "{node} is the only control plane of its cluster: without it no machine can join, and kubelets may get no new \

@@ -111,10 +111,7 @@ impl Scope {
         let (server, store) = (&self.server, &self.server.store);
         match kind {
             Kind::Node => self.nodes.view(server, &id.into()).map(Item::Node),
-            Kind::Cluster => {
-                let (id, now_ms) = (ClusterId::from(id), store.now_ms());
-                store.read(|state| Some(Item::Cluster(clusters::wire::render(state, state.clusters.get(&id)?, now_ms))))
-            }
+            Kind::Cluster => clusters::wire::read(store, &ClusterId::from(id)).ok().map(Item::Cluster),
             Kind::Token => tokens::find(server, &id.into()).map(Item::Token),
             Kind::Lock => store.read(|state| lock(state, id)),
             Kind::Server => {
