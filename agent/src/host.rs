@@ -438,7 +438,7 @@ pub trait Host: Send + Sync + 'static {
         false
     }
 
-    /// Terminates the kubeadm and kubectl processes left by an earlier run of this agent, and waits
+    /// Terminates the kubeadm processes left by an earlier run of this agent, and waits
     /// for them to exit.
     async fn end_orphans(&self);
 

@@ -23,7 +23,6 @@ pub(crate) mod logs;
 pub(crate) mod manifests;
 mod membership;
 mod output;
-mod patches;
 pub(crate) mod pod_network;
 mod prefetch;
 pub(crate) mod preflight;

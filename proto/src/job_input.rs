@@ -23,7 +23,6 @@ impl Argument {
             Self::Restore(it) => (json!(it), &["id", "snapshot", "revision"]),
             Self::Renewal(it) => (json!(it), &["lifeMs"]),
             Self::Snapshot(it) => (json!(it), &[]),
-            Self::Machine(it) => (json!(it), &[]),
             Self::VirtualIp(it) => (json!(it), &[]),
         };
         parse_integers(&mut fields, wide);

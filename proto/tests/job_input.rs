@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use muster_cluster::{
     KeyAlgorithm, Role,
     certificates::RenewalSettings,
-    drift::{Addon, MachineSettings},
+    drift::Addon,
     enums::SoftwareSource,
     install::OsInstall,
     maintenance::upgrade::{NamedFile, Target},
@@ -48,7 +48,6 @@ fn arguments_keep_large_numbers_and_defaults() {
     let renewal = RenewalSettings { key_algorithm: Some(KeyAlgorithm::default()), life_ms: Some(1 << 40) };
     assert_round_trip(Argument::Renewal, &[renewal, RenewalSettings::default()]);
     assert_round_trip(Argument::Snapshot, &[SnapshotJob { id: "12".into(), without_quorum: false }]);
-    assert_round_trip(Argument::Machine, &[MachineSettings::default()]);
     let address = "fd00::1".parse().unwrap();
     assert_round_trip(Argument::VirtualIp, &[Requirement { address, macs: Vec::new(), endpoint: String::new() }]);
 }

@@ -1,8 +1,9 @@
 #!/bin/bash
 # upgrade-by-hand.sh: upgrades a cluster from 1.33.4 to 1.34.3 as the Kubernetes documentation describes, without any Muster command.
-# Needs root, and about six minutes.
+# Needs root, and about ten minutes.
 #
-# Within a minute of the upgrade, Muster must have corrected all drift, and a machine with the new version must join. Finally, the control
+# Within a minute of the upgrade, Muster must have restored the cluster's settings and the kubeconfigs' CAs, and a machine with the new
+# version must join. Muster must report the dropped patches as drift, and restore them only with --overwrite-drift. Finally, the control
 # plane's Node is deleted, and Muster must report its etcd member. APPROVAL=strict sets csrApproval. UPGRADE=PROGRAM runs the upgrade
 # with that program, whose argument is the directory of the next version.
 set -euo pipefail
@@ -11,6 +12,8 @@ K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/upgrade/parts.sh
 . "$HERE/upgrade/parts.sh"
+# shellcheck source=tests/lab/upgrade/configuration.sh
+. "$HERE/upgrade/configuration.sh"
 "$HERE/prepare.sh" 1.34.3
 NEXT=$(dirname "$K8S_LAB")/1.34.3
 
@@ -69,17 +72,25 @@ check_since_end 60 "cluster-info is closed" 403 cluster_info
 check_since_end 60 "the skipped add-on is absent" 0 count kube-proxy kubectl -n kube-system get daemonsets -o name
 check_since_end 60 "it is disabled" 1 count 'disabled: true' kubectl -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}'
 check_since_end 60 "the label and the lasting taint are back" "r7 muster.example/lab" kubectl get node n2 -o 'jsonpath={.metadata.labels.rack} {.spec.taints[*].key}'
-check_since_end 60 "the worker's kubelet runs with its patch" 77 kubectl get node n2 -o 'jsonpath={.status.capacity.pods}'
 for file in admin.conf scheduler.conf; do check_since_end 60 "$file has both authorities" 2 authorities $file; done
-check_since_end 60 "the control plane's kubelet has its patch" 1 node exec n1 grep -c 'maxPods: 77' /var/lib/kubelet/config.yaml
-check_since_end 60 "the API server has its patch, once" 1 node exec n1 grep -c event-ttl /etc/kubernetes/manifests/kube-apiserver.yaml
-check_since_end 60 "the scheduler has both of its patches" 2 node exec n1 grep -cE 'patched:|cpu: "0.05"' /etc/kubernetes/manifests/kube-scheduler.yaml
 check_since_end 60 "the version has followed" 1 count 'VersionChangeDetected.*v1.34.3' muster events
-check_since_end 240 "the static Pods are Ready with their patches" 1 count 'DriftCorrected.*patches of kube-apiserver' muster events
-check_since_end 240 "the control plane's kubelet runs with its patch" 77 kubectl get node n1 -o 'jsonpath={.status.capacity.pods}'
+check_since_end 240 "the repair of the kubeconfigs is recorded" 1 count 'DriftCorrected.*second CA of scheduler.conf' muster events
 check_since_end 240 "the newer machine has joined" 1 count 'n3 .*Ready' kubectl get nodes n3 --no-headers
 muster events | grep -E 'DriftCorrected|VersionChangeDetected|JobFailed'
-check "the old file changes nothing" "$(muster cluster apply -f "$WORK/cluster.yaml" 2>&1 | grep -cE 'unchanged|upgraded to v1.34.3')" 2
+
+section "the dropped patches"
+check_drift event-ttl patched maxPods
+check "the API server still lacks its patch" "$(count event-ttl node exec n1 cat $MANIFESTS/kube-apiserver.yaml)" 0
+check "the kubelets still lack theirs" "$(pod_capacity n1) $(pod_capacity n2)" "110 110"
+check "the old file changes nothing" "$(apply_file 2>&1 | grep -cE 'unchanged|upgraded to v1.34.3')" 2
+# The file keeps the old version, which must not prevent the rollout.
+apply_file --yes --overwrite-drift
+wait_until_ready 8m
+check_no_drift
+check_eventually 60 "the worker's kubelet runs with its patch" 77 pod_capacity n2
+check_eventually 60 "the control plane's kubelet runs with its patch" 77 pod_capacity n1
+check "the API server has its patch, once" "$(count event-ttl node exec n1 cat $MANIFESTS/kube-apiserver.yaml)" 1
+check "the scheduler has both of its patches" "$(count 'patched:|cpu: 50m' node exec n1 cat $MANIFESTS/kube-scheduler.yaml)" 2
 verify_cluster 1 2 v1.34.3
 
 section "the control plane loses its kubelet and its Node"

@@ -418,7 +418,7 @@ impl Host for Machine {
     }
 
     async fn end_orphans(&self) {
-        process::terminate_tagged(&self.tag, &["kubeadm", "kubectl"]).await;
+        process::terminate_tagged(&self.tag, &["kubeadm"]).await;
     }
 
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError> {

@@ -19,8 +19,7 @@ use crate::host::{Call, Exit, LINE_BYTES_MAX, LINES_MAX, OnLine, Output};
 /// The environment variable that tags the agent's child processes and their descendants.
 pub(super) const TAG: &str = "MUSTER_AGENT_CALL";
 
-/// The time between SIGTERM and SIGKILL. kubeadm and kubectl have no state to save, so a short time
-/// is enough.
+/// The time between SIGTERM and SIGKILL. kubeadm has no state to save, so a short time is enough.
 const GRACE: Duration = Duration::from_secs(5);
 
 /// The capacity of the output queue, in lines. When it is full, the child process blocks on its

@@ -21,7 +21,7 @@ pub(crate) const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const BACKUPS: (&str, [&str; 2]) = ("/etc/kubernetes/tmp", ["kubeadm-backup-manifests", "kubeadm-kubelet-config"]);
 
 /// Returns the backup directories left by `kubeadm upgrade`.
-pub(super) fn backups(host: &dyn Host) -> Vec<String> {
+fn backups(host: &dyn Host) -> Vec<String> {
     let (dir, beginnings) = BACKUPS;
     let names = host.directories(dir).into_iter().filter(|name| beginnings.iter().any(|it| name.starts_with(it)));
     names.map(|name| format!("{dir}/{name}")).collect()

@@ -92,9 +92,7 @@ impl Kubeadm {
             | JobKind::JoinWorker => Box::pin(self.join(&job, reporter)).await,
             JobKind::WaitReady => self.wait_ready(&job, reporter).await,
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, reporter)).await,
-            JobKind::ReconcileControlPlane | JobKind::ReconcileWorker => {
-                Box::pin(self.run_drift_correction(&job, reporter)).await
-            }
+            JobKind::ReconcileControlPlane => Box::pin(self.run_drift_correction(&job, reporter)).await,
             JobKind::LeaveControlPlane => Box::pin(self.leave_control_plane(&job, reporter)).await,
             JobKind::Decommission => Box::pin(self.decommission(&job, reporter)).await,
             JobKind::CheckVirtualIp => crate::virtual_ip::preflight::run_job(self.host.as_ref(), &job).await,

@@ -173,7 +173,6 @@ const fn default_hint(cause: Cause) -> &'static str {
         Cause::UnsupportedVersion | Cause::KubeletTooNew | Cause::KubeadmMissing | Cause::KubeletMissing => {
             "install kubeadm and the kubelet at the cluster's version"
         }
-        Cause::KubectlMissing => "install kubectl, which applies strategic merge patches to static Pods",
         Cause::CsrNotApproved => {
             "check `kubectl get csr`, the controller manager, and that the kubelet can reach the endpoint"
         }

@@ -79,12 +79,6 @@ impl Kubeadm {
         let holds_etcd = holds_etcd(host) || custom_etcd_dir.is_some();
         report.findings = findings(&report, progress, |program| host.has_program(program), holds_etcd);
         report.findings.extend(of_runtime);
-        if requirements.role == Some(muster_cluster::Role::ControlPlane)
-            && let Some(dir) = requirements.paths.iter().find(|dir| super::patches::needs_missing_kubectl(host, dir))
-        {
-            let message = format!("install kubectl: the agent needs it to restore the static Pod patches in {dir}");
-            report.findings.push(Finding { check: "KubectlMissing".to_owned(), message, fatal: false });
-        }
         for finding in &mut report.findings {
             add_details(host, finding, &requirements, custom_etcd_dir.as_deref()).await;
         }

@@ -145,7 +145,7 @@ mod tests {
             (JobKind::JoinWorker, worker(Tristate::No), GiveUp, GiveUp),
             (JobKind::WaitReady, none(), Again, Again),
             (JobKind::Reset, traces(), Again, Again),
-            (JobKind::ReconcileWorker, none(), Again, Again),
+            (JobKind::ReconcileControlPlane, none(), Again, Again),
         ];
         for (kind, evidence, may_retry, impatient) in table {
             assert_eq!(evaluate_evidence(kind, &evidence, true), may_retry, "{kind:?} {evidence:?}");

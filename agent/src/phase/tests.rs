@@ -276,7 +276,7 @@ fn join_step_does_not_run_if_the_server_pauses_it_while_the_machine_is_inspected
 
 #[test]
 fn agent_reports_results_but_starts_no_new_jobs_while_it_is_shutting_down() {
-    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::ReconcileWorker)];
+    let steps = vec![mk_step("join", JobKind::JoinWorker), mk_step("job-1", JobKind::ReconcileControlPlane)];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     driver.opened();
     driver.on(Input::Stopping);
@@ -289,7 +289,7 @@ fn agent_reports_results_but_starts_no_new_jobs_while_it_is_shutting_down() {
 fn waiting_for_node_readiness_does_not_block_other_jobs() {
     let steps = vec![
         mk_step("ready", JobKind::WaitReady),
-        mk_step("job-1", JobKind::ReconcileWorker),
+        mk_step("job-1", JobKind::ReconcileControlPlane),
         mk_step("job-2", JobKind::ReconcileControlPlane),
     ];
     let mut driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
@@ -305,7 +305,7 @@ fn waiting_for_node_readiness_does_not_block_other_jobs() {
 
 #[test]
 fn join_steps_run_before_other_jobs() {
-    let steps = vec![mk_step("job-1", JobKind::ReconcileWorker), mk_step("join", JobKind::JoinWorker)];
+    let steps = vec![mk_step("job-1", JobKind::ReconcileControlPlane), mk_step("join", JobKind::JoinWorker)];
     let driver = Driver::instructed(Journal::default(), mk_instruction(1, steps));
     assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "join"))));
 }
@@ -349,7 +349,7 @@ fn temporary_credentials_are_deleted_only_after_the_server_has_recorded_the_whol
     let steps = vec![
         mk_step("prepare", JobKind::JoinPrepare),
         mk_step("etcd-join", JobKind::JoinEtcd),
-        mk_step("job-1", JobKind::ReconcileWorker),
+        mk_step("job-1", JobKind::ReconcileControlPlane),
     ];
     let mut instruction = mk_instruction(1, steps);
     instruction.steps[1].open = false;
@@ -367,8 +367,10 @@ fn temporary_credentials_are_deleted_only_after_the_server_has_recorded_the_whol
 
 #[test]
 fn acknowledged_job_is_removed_from_the_journal_once_the_server_stops_listing_it() {
-    let mut driver =
-        Driver::instructed(Journal::default(), mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileWorker)]));
+    let mut driver = Driver::instructed(
+        Journal::default(),
+        mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileControlPlane)]),
+    );
     driver.opened();
     driver.succeed(&key(1, "job-1"));
     driver.on(Input::Acknowledged(2));
@@ -379,7 +381,7 @@ fn acknowledged_job_is_removed_from_the_journal_once_the_server_stops_listing_it
 #[test]
 fn agent_is_finished_only_once_the_server_has_acknowledged_all_results() {
     let complete =
-        Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileWorker)]) };
+        Instruction { complete: true, ..mk_instruction(1, vec![mk_step("job-1", JobKind::ReconcileControlPlane)]) };
     let mut driver = Driver::instructed(Journal::default(), complete);
     assert!(!driver.phase.is_complete());
     driver.opened();

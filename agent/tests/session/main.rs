@@ -274,7 +274,7 @@ async fn agent_enrols_again_if_the_server_rejects_its_certificate() {
 async fn other_jobs_run_while_the_join_waits_for_the_node_to_become_ready() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     fleet.change(|world| {
-        world.steps.push(("job-1", JobKind::ReconcileWorker, true));
+        world.steps.push(("job-1", JobKind::ReconcileControlPlane, true));
         world.steps.push(("job-2", JobKind::ReconcileControlPlane, true));
     });
     must_be_ready(fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1")).end().await);

@@ -83,8 +83,6 @@ pub enum Cause {
     KubeadmMissing,
     /// The kubelet is not installed.
     KubeletMissing,
-    /// kubectl is not installed.
-    KubectlMissing,
     /// The API server denied the request because of missing permissions.
     Forbidden,
     /// The disk is full.

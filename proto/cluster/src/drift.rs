@@ -1,11 +1,11 @@
-//! Cluster and machine settings that `kubeadm upgrade` reverts and that Muster then restores. See
+//! Settings that `kubeadm upgrade` reverts and that Muster then restores. See
 //! docs/concepts/drift-correction.md.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{ClusterSpec, JobKind, Labelling, Relabel};
+use crate::{ClusterSpec, Labelling, Relabel};
 
 /// The ClusterRoleBinding that auto-approves the initial CSR of any token in kubeadm's bootstrap
 /// group (kubeadm cmd/phases/bootstraptoken/node).
@@ -63,24 +63,6 @@ pub struct ClusterSettings {
     /// Whether an API server has changed version since the last drift check. If true, Muster may
     /// delete the add-ons in `excluded`, because `kubeadm upgrade` may have installed them.
     pub upgraded: bool,
-}
-
-/// The settings that drift correction enforces on one machine.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct MachineSettings {
-    /// The kubeadm patches directory on the machine. Empty if it joined without patches.
-    pub patches: String,
-    /// Whether the machine is a control plane node. If so, correcting drift may restart its static
-    /// Pods.
-    pub control_plane: bool,
-}
-
-impl MachineSettings {
-    /// Returns the kind of job that enforces these settings.
-    pub const fn kind(&self) -> JobKind {
-        if self.control_plane { JobKind::ReconcileControlPlane } else { JobKind::ReconcileWorker }
-    }
 }
 
 impl ClusterSpec {

@@ -36,11 +36,8 @@ pub enum JobKind {
     TakeSnapshot,
     /// Verifies that the machine already runs its Node in the cluster. Runs instead of a join.
     Adopt,
-    /// Corrects drift on a control plane node. Reapplies the kubeadm patches, and restores CA
-    /// certificates that kubeadm removed from kubeconfig files.
+    /// Restores the CA certificates that kubeadm removed from a control plane node's kubeconfigs.
     ReconcileControlPlane,
-    /// Corrects drift on a worker by reapplying its kubelet patches.
-    ReconcileWorker,
     /// Downloads and verifies the binaries and images of an upgrade's target Kubernetes version,
     /// without changing running components.
     PrepareUpdate,
@@ -163,7 +160,7 @@ impl JobKind {
             // A Node is not Ready until a network plugin is installed, which can take arbitrarily
             // long.
             Self::WaitReady => (JobScope::Join, 24 * 60),
-            Self::ReconcileControlPlane | Self::ReconcileWorker => (JobScope::Cluster, 5),
+            Self::ReconcileControlPlane => (JobScope::Cluster, 5),
             // Hundreds of machines may each download hundreds of MB from the same source.
             Self::PrepareUpdate | Self::InstallSoftware | Self::InstallOs => (JobScope::Cluster, 60),
             // A user waits for the plan that needs the result.

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use muster_cluster::{certificates, drift, install, maintenance::upgrade, requirements, restore, virtual_ip};
+use muster_cluster::{certificates, install, maintenance::upgrade, requirements, restore, virtual_ip};
 use schemars::generate::SchemaSettings;
 use serde_json::Value;
 
@@ -126,7 +126,6 @@ fn input_proto_matches_the_job_inputs() {
     let mut generator = SchemaSettings::draft07().into_generator();
     generator.subschema_for::<(
         certificates::RenewalSettings,
-        drift::MachineSettings,
         install::OsInstall,
         requirements::Requirements,
         restore::RestoreTarget,

@@ -31,17 +31,6 @@ pub struct EncryptionKey {
     #[prost(string, tag = "4")]
     pub resource: ::prost::alloc::string::String,
 }
-/// The settings that drift correction enforces on one machine.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct MachineSettings {
-    /// Whether the machine is a control plane node. If so, correcting drift may restart its static
-    /// Pods.
-    #[prost(bool, tag = "1")]
-    pub control_plane: bool,
-    /// The kubeadm patches directory on the machine. Empty if it joined without patches.
-    #[prost(string, tag = "2")]
-    pub patches: ::prost::alloc::string::String,
-}
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not
 /// be trusted.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

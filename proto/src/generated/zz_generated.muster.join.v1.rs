@@ -226,7 +226,7 @@ pub struct Step {
     pub limit_ms: u64,
     /// The job's non-secret input, if it has one. Agents ignore unknown fields, so a field that must not be
     /// ignored needs a new job kind.
-    #[prost(oneof = "step::Argument", tags = "8, 9, 10, 11, 12, 13, 14, 15")]
+    #[prost(oneof = "step::Argument", tags = "8, 9, 10, 11, 12, 14, 15")]
     pub argument: ::core::option::Option<step::Argument>,
 }
 /// Nested message and enum types in `Step`.
@@ -247,8 +247,6 @@ pub mod step {
         Snapshot(super::super::super::job::v1::SnapshotJob),
         #[prost(message, tag = "12")]
         Renewal(super::super::super::job::v1::RenewalSettings),
-        #[prost(message, tag = "13")]
-        Machine(super::super::super::job::v1::MachineSettings),
         #[prost(message, tag = "14")]
         VirtualIp(super::super::super::job::v1::VirtualIpRequirement),
         #[prost(message, tag = "15")]

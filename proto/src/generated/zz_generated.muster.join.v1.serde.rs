@@ -3781,9 +3781,6 @@ impl serde::Serialize for Step {
                 step::Argument::Renewal(v) => {
                     struct_ser.serialize_field("renewal", v)?;
                 }
-                step::Argument::Machine(v) => {
-                    struct_ser.serialize_field("machine", v)?;
-                }
                 step::Argument::VirtualIp(v) => {
                     struct_ser.serialize_field("virtualIp", v)?;
                 }
@@ -3814,7 +3811,6 @@ impl<'de> serde::Deserialize<'de> for Step {
             "restore",
             "snapshot",
             "renewal",
-            "machine",
             "virtual_ip",
             "virtualIp",
             "os_install",
@@ -3834,7 +3830,6 @@ impl<'de> serde::Deserialize<'de> for Step {
             Restore,
             Snapshot,
             Renewal,
-            Machine,
             VirtualIp,
             OsInstall,
         }
@@ -3869,7 +3864,6 @@ impl<'de> serde::Deserialize<'de> for Step {
                             "restore" => Ok(GeneratedField::Restore),
                             "snapshot" => Ok(GeneratedField::Snapshot),
                             "renewal" => Ok(GeneratedField::Renewal),
-                            "machine" => Ok(GeneratedField::Machine),
                             "virtualIp" | "virtual_ip" => Ok(GeneratedField::VirtualIp),
                             "osInstall" | "os_install" => Ok(GeneratedField::OsInstall),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -3970,13 +3964,6 @@ impl<'de> serde::Deserialize<'de> for Step {
                                 return Err(serde::de::Error::duplicate_field("renewal"));
                             }
                             argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Renewal)
-;
-                        }
-                        GeneratedField::Machine => {
-                            if argument__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("machine"));
-                            }
-                            argument__ = map_.next_value::<::std::option::Option<_>>()?.map(step::Argument::Machine)
 ;
                         }
                         GeneratedField::VirtualIp => {

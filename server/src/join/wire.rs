@@ -47,7 +47,7 @@ fn argument(job: &InstructionJob) -> Option<Argument> {
             Task::CheckUpdate(target) | Task::Install(target) => update(target),
             Task::Restore(target) => convert(target).map(Argument::Restore),
             Task::CheckVirtualIp(requirement) => convert(requirement).map(Argument::VirtualIp),
-            Task::ReconcileMachine(settings) => convert(settings).map(Argument::Machine),
+            Task::ReconcileMachine => None,
         },
         JobInput::Maintenance(argument) if job.kind != JobKind::Reboot => update(argument).or_else(|| text(argument)),
         JobInput::Order(argument) | JobInput::Maintenance(argument) => text(argument),

@@ -4,7 +4,7 @@
 pub(crate) mod commands;
 pub mod record;
 
-use muster_cluster::drift::{CA_LOST, ClusterSettings, MachineSettings};
+use muster_cluster::drift::{CA_LOST, ClusterSettings};
 
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
@@ -65,27 +65,20 @@ impl State {
         Some(Relabel { nodes, ..relabel })
     }
 
-    /// Returns the local settings that a node's agent must check for drift, if a check is due and
-    /// nothing blocks it.
-    pub fn machine_due(&self, node: &Node, now_ms: u64) -> Option<MachineSettings> {
-        let cluster = self.clusters.get(&node.placement().filter(|_| node.drift.settings.is_outdated())?.cluster)?;
-        let patches = cluster.patches_of(node);
-        let settings = MachineSettings { patches, control_plane: node.is_control_plane() };
-        let has_work = !settings.patches.is_empty() || node.preflight.as_ref().is_some_and(lacks_ca);
+    /// Checks whether kubeadm has dropped a CA from a control-plane node's kubeconfigs, and nothing
+    /// blocks the repair.
+    pub fn is_ca_repair_due(&self, node: &Node, now_ms: u64) -> bool {
+        let has_work = node.drift.settings.is_outdated() && node.preflight.as_ref().is_some_and(lacks_ca);
+        let place = node.placement().filter(|_| has_work);
+        let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let is_in_the_way = |job: &Job| {
             is_machine_drift_check(job)
                 && (job.is_open() || (job.state == JobState::Failed && now_ms < job.retry_at_ms()))
         };
-        let is_able = cluster.safety_pause().is_none()
-            && node.locked.is_none()
-            && node.has_verified_key()
-            && node.has_joined()
-            && node.attached.is_some()
+        node.has_joined()
             && !node.is_in_maintenance()
-            && node.job_kinds.contains(settings.kind())
-            && !node.jobs.iter().any(is_in_the_way);
-        (has_work && is_able && (!node.is_control_plane() || self.may_restart(cluster, node, now_ms)))
-            .then_some(settings)
+            && !node.jobs.iter().any(is_in_the_way)
+            && self.may_restart(cluster, node, now_ms)
     }
 
     /// Checks whether this control-plane node's static Pods may be restarted now.
@@ -96,8 +89,10 @@ impl State {
             && self
                 .nodes_of(&cluster.id)
                 .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
-        let is_upgraded_by_muster = cluster.maintenance.running().is_some() && !cluster.maintenance.paused;
-        !is_upgraded_by_muster
+        !cluster.maintenance.paused
+            && cluster.safety_pause().is_none()
+            && cluster.maintenance.running().is_none()
+            && cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms))
             && !self.is_evicting(cluster, now_ms)
             && (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
             && self.blocker(node, JobKind::ReconcileControlPlane, false).is_none()
@@ -163,9 +158,9 @@ impl State {
     }
 }
 
-/// Checks whether the job checks its node's local settings for drift.
+/// Checks whether the job restores the CAs of its node's kubeconfigs.
 pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
-    matches!(job.task(), Some(Task::ReconcileMachine(_)))
+    matches!(job.task(), Some(Task::ReconcileMachine))
 }
 
 fn lacks_ca(report: &Preflight) -> bool {

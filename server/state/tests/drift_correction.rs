@@ -1,13 +1,14 @@
 //! Tests of drift correction: when checks are due, and the effects of their results.
 
+use muster_cluster::drift::CA_LOST;
 use muster_state::{
     JobId, NodeId, Reason,
-    command::{JobOutcome, ReconcileMachine, RecordDriftCheck, RecordHello, RecordSettings, Report},
-    facts::Preflight,
-    record::{Attachment, Cluster, Configuration},
+    command::{JobOutcome, MaintenanceAction, ReconcileMachine, RecordDriftCheck, RecordHello, RecordSettings, Report},
+    facts::{Finding, Preflight},
+    record::{Attachment, Cluster},
 };
-use serde_json::json;
 
+use crate::maintenance::steer;
 use crate::world::{self, DAY_MS, World};
 
 const PLANES: [&str; 3] = ["01node", "02node", "03node"];
@@ -21,28 +22,38 @@ fn cluster(world: &World) -> &Cluster {
     &world.state.clusters[&"c1".into()]
 }
 
+/// Returns the finding of a node from whose kubeconfigs kubeadm has dropped a CA.
+pub(crate) fn ca_lost() -> Finding {
+    Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false }
+}
+
 /// Makes the node's agent report that it runs `version`.
 fn runs(world: &mut World, id: &str, version: &str) {
+    report(world, id, version, Vec::new());
+}
+
+/// Makes the node's agent report an upgrade to v1.37.0 that has dropped a CA.
+fn loses_ca(world: &mut World, id: &str) {
+    report(world, id, "v1.37.0", vec![ca_lost()]);
+}
+
+fn report(world: &mut World, id: &str, version: &str, findings: Vec<Finding>) {
     world.now_ms += 1;
     let id = NodeId::from(id);
     let hello = world::hello(&id, world.node(&id).facts.clone());
-    let preflight = Preflight { api_server_version: version.into(), ..hello.preflight.clone() };
+    let preflight = Preflight { api_server_version: version.into(), findings, ..hello.preflight.clone() };
     world.done(RecordHello { stream: Some(Attachment { server: 1, start: 1, stream: 1 }), preflight, ..hello });
 }
 
-/// Gives the cluster a kubeadm patches directory, as if it had been created with one.
-pub(crate) fn add_patches(world: &mut World) {
-    let cluster = world.state.clusters.get_mut(&"c1".into()).unwrap();
-    let patches = json!({ "patches": { "directory": "/etc/patches" } });
-    (cluster.spec.kubeadm.init, cluster.spec.kubeadm.join) = (patches.clone(), patches);
-    cluster.configuration = Configuration::new(&cluster.spec);
+/// Starts the repair of the node's kubeconfigs. Returns the job's number, or `None` if it is refused.
+fn repair(world: &mut World, id: &str) -> Option<u64> {
+    world.apply(ReconcileMachine { node: id.into() }).ok()
 }
 
-/// Returns a formed cluster with kubeadm patches, whose machines have reported their versions.
+/// Returns a formed cluster whose machines have reported their versions.
 fn formed() -> World {
     let mut world = World::busy();
     world.settle();
-    add_patches(&mut world);
     for id in PLANES.into_iter().chain([WORKER]) {
         runs(&mut world, id, "v1.36.2");
     }
@@ -86,23 +97,38 @@ fn upgrade_during_a_drift_check_triggers_another_check() {
 }
 
 #[test]
-fn control_plane_settings_are_reapplied_one_node_at_a_time_after_an_upgrade() {
+fn lost_cas_are_restored_one_node_at_a_time_after_an_upgrade() {
     let mut world = formed();
-    let keep = |world: &mut World, id: &str| world.apply(ReconcileMachine { node: id.into() }).ok();
-    assert_eq!(keep(&mut world, WORKER), None, "nothing has changed");
-    runs(&mut world, PLANES[0], "v1.37.0");
+    assert_eq!(repair(&mut world, PLANES[0]), None, "nothing has changed");
+    loses_ca(&mut world, PLANES[0]);
     world.now_ms += 60_000;
-    assert_eq!(keep(&mut world, PLANES[0]), None, "the others are still to be upgraded");
-    for id in [PLANES[1], PLANES[2], WORKER] {
-        runs(&mut world, id, "v1.37.0");
-    }
-    assert_eq!(keep(&mut world, PLANES[0]), None, "the next machine may need the API");
-    assert!(keep(&mut world, WORKER).is_some() && keep(&mut world, WORKER).is_none());
+    assert_eq!(repair(&mut world, PLANES[0]), None, "the others are still to be upgraded");
+    loses_ca(&mut world, PLANES[1]);
+    runs(&mut world, PLANES[2], "v1.37.0");
+    loses_ca(&mut world, WORKER);
+    assert_eq!(repair(&mut world, PLANES[0]), None, "the next machine may need the API");
     world.now_ms += 20_000;
-    let first = keep(&mut world, PLANES[0]).unwrap();
-    assert_eq!(keep(&mut world, PLANES[1]), None);
+    assert_eq!(repair(&mut world, PLANES[2]), None, "an upgrade alone starts no job");
+    assert_eq!(repair(&mut world, WORKER), None, "kubeadm renews no kubeconfig of a worker");
+    let first = repair(&mut world, PLANES[0]).unwrap();
+    assert_eq!(repair(&mut world, PLANES[1]), None);
     end(&mut world, first, "");
-    assert!(keep(&mut world, PLANES[0]).is_none() && keep(&mut world, PLANES[1]).is_some());
+    assert!(repair(&mut world, PLANES[0]).is_none() && repair(&mut world, PLANES[1]).is_some());
+}
+
+#[test]
+fn ca_repair_waits_for_the_end_of_a_pause_and_for_the_maintenance_window() {
+    let mut world = formed();
+    PLANES.into_iter().for_each(|id| loses_ca(&mut world, id));
+    world.now_ms += 20_000;
+    world.done(steer(MaintenanceAction::Pause));
+    assert_eq!(repair(&mut world, PLANES[0]), None, "the cluster is paused");
+    world.done(steer(MaintenanceAction::Resume));
+    let hour = (world.now_ms / 3_600_000 + 2) % 24;
+    world.state.clusters.get_mut(&"c1".into()).unwrap().spec.maintenance = vec![format!("{hour}:00-{}:00", hour + 1)];
+    assert_eq!(repair(&mut world, PLANES[0]), None, "the window is closed");
+    world.now_ms += 2 * 3_600_000;
+    assert!(repair(&mut world, PLANES[0]).is_some());
 }
 
 #[test]
@@ -121,19 +147,19 @@ fn node_labels_are_checked_for_drift_once_a_day() {
 #[test]
 fn failed_attempt_to_correct_drift_on_a_machine_is_retried_after_a_delay() {
     let mut world = formed();
-    let keep = || ReconcileMachine { node: WORKER.into() };
-    runs(&mut world, WORKER, "v1.37.0");
-    world.now_ms += 1;
+    let keep = || ReconcileMachine { node: PLANES[0].into() };
+    PLANES.into_iter().for_each(|id| loses_ca(&mut world, id));
+    world.now_ms += 20_000;
     let first = world.done(keep());
-    world.done(Report::new(WORKER.into(), JobId::numbered(first), world::driver::failed("read-only file system")));
+    world.done(Report::new(PLANES[0].into(), JobId::numbered(first), world::driver::failed("read-only file system")));
     assert!(world.apply(keep()).is_err());
     world.now_ms = world.job(first).retry_at_ms();
     let second = world.done(keep());
     assert_eq!(world.job(second).failures, 1);
-    end(&mut world, second, "a patch");
+    end(&mut world, second, "a CA");
     let event = world.state.events.iter().rfind(|event| event.reason == Reason::DriftCorrected).unwrap();
     assert!(
-        event.message.to_string().ends_with("Agent reported: a patch") && event.node == Some(WORKER.into()),
+        event.message.to_string().ends_with("Agent reported: a CA") && event.node == Some(PLANES[0].into()),
         "{event:?}"
     );
 }

@@ -42,7 +42,7 @@ use crate::world::driver::{done, failed};
 use crate::world::{self, World};
 use crate::{
     conditions::healthy,
-    drift_correction::{add_patches, reconciled},
+    drift_correction::{ca_lost, reconciled},
 };
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
@@ -384,7 +384,6 @@ fn node_is_still_upgraded_if_the_new_version_is_installed_but_not_running() {
 #[test]
 fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     let mut fleet = Fleet::new();
-    add_patches(&mut fleet.world);
     let fourth = fleet.world.control_plane(7, "cp4");
     fleet.world.advance_to(&fourth, JobKind::JoinPrepare);
     fleet.world.done(upgrade(&[NEW]));
@@ -396,13 +395,14 @@ fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     fleet.send_hello(&fourth, OLD, |_| {});
     let job = fleet.run_to(&id(1), JobKind::UpdateControlPlane);
     fleet.execute(&job);
-    fleet.send_hello(&id(2), OLD, |hello| hello.preflight.upgraded_ms = 1);
+    fleet.send_hello(&id(2), OLD, |hello| hello.preflight.findings.push(ca_lost()));
     let (state, later_ms) = (&fleet.world.state, fleet.world.now_ms + 3_600_000);
     assert!(state.renewal_blocker(fleet.world.node(&id(2)), later_ms).is_some());
-    assert_eq!(state.machine_due(fleet.world.node(&id(2)), later_ms), None);
+    assert!(!state.is_ca_repair_due(fleet.world.node(&id(2)), later_ms));
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::UpdateControlPlane), [1, 2, 3, 7].map(id));
-    assert!(fleet.world.state.machine_due(fleet.world.node(&id(2)), later_ms).is_some());
+    fleet.send_hello(&id(2), NEW, |hello| hello.preflight.findings.push(ca_lost()));
+    assert!(fleet.world.state.is_ca_repair_due(fleet.world.node(&id(2)), fleet.world.now_ms + 3_600_000));
 }
 
 #[test]

@@ -116,7 +116,7 @@ async fn cleanup_of_orphaned_processes_does_not_kill_those_of_another_agent() {
 async fn cleanup_of_orphaned_processes_does_not_kill_daemons() {
     let machine = mk_machine();
     let mut daemon = mk_tagged("daemon-test");
-    process::terminate_tagged("daemon-test", &["kubeadm", "kubectl"]).await;
+    process::terminate_tagged("daemon-test", &["kubeadm"]).await;
     machine.end_orphans().await;
     assert!(daemon.try_wait().unwrap().is_none());
     daemon.kill().unwrap();

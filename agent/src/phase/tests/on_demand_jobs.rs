@@ -40,7 +40,10 @@ fn result_of_a_cancelled_running_job_is_reported_before_the_next_job_starts() {
 #[test]
 fn etcd_snapshot_runs_alongside_other_jobs_and_is_cancelled_when_no_longer_requested() {
     let with = |snapshot: &str| {
-        mk_instruction(1, vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::ReconcileWorker)])
+        mk_instruction(
+            1,
+            vec![mk_step(snapshot, JobKind::TakeSnapshot), mk_step("job-2", JobKind::ReconcileControlPlane)],
+        )
     };
     let mut driver = Driver::instructed(Journal { joined: true, ..Journal::default() }, with("job-1"));
     assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);

@@ -26,7 +26,7 @@ fn result_is_resent_until_acknowledged() {
 #[test]
 fn unreported_results_are_sent_in_batches_that_fit_in_the_send_queue() {
     let state = State::Succeeded { seen: Observations::default(), elapsed_ms: 1, reported: false };
-    let done = Entry { kind: JobKind::ReconcileWorker, state };
+    let done = Entry { kind: JobKind::ReconcileControlPlane, state };
     let entries = (0..400).map(|number| (key(1, &format!("job-{number}")), done.clone())).collect();
     let mut driver = Driver::new(Journal { attempt: 1, entries, ..Journal::default() });
     let mut sent = driver.on(Input::Attached).len();

@@ -1,17 +1,14 @@
-//! Plans jobs that reapply a node's settings after an upgrade or certificate renewal has
-//! overwritten them.
+//! Plans the job that restores the CAs that kubeadm dropped from a control plane's kubeconfigs.
 
 use muster_state::{command::ReconcileMachine, record::Cluster};
 
 use super::{PlanInput, PlannedAction};
 
-/// The maximum number of nodes per cluster for which one planning pass starts drift correction.
-const MACHINES_MAX: usize = 64;
-
 pub(crate) fn plan(PlanInput { state, now_ms, sweeps, .. }: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
     if !sweeps || !cluster.initialised {
         return Vec::new();
     }
-    let machines = state.nodes_of(&cluster.id).filter(|node| state.machine_due(node, now_ms).is_some());
-    machines.take(MACHINES_MAX).map(|node| PlannedAction::propose(ReconcileMachine { node: node.id.clone() })).collect()
+    // The job holds the control plane lock, so only one can start.
+    let due = state.control_planes(&cluster.id).find(|node| state.is_ca_repair_due(node, now_ms));
+    due.into_iter().map(|node| PlannedAction::propose(ReconcileMachine { node: node.id.clone() })).collect()
 }

@@ -6,12 +6,12 @@ use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
     drift::is_machine_drift_check,
     message::msg,
-    record::{Job, JobInput, JobState, Task},
+    record::{Job, JobInput, JobKind, JobState, Task},
     state::Context,
 };
 
-/// Creates a job that reapplies Muster's settings on a node, after an upgrade or a certificate
-/// renewal may have reverted them. Replies with the job number.
+/// Creates a job that restores the CAs that kubeadm dropped from a control-plane node's kubeconfigs.
+/// Replies with the job number.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReconcileMachine {
@@ -22,12 +22,12 @@ pub struct ReconcileMachine {
 impl ReconcileMachine {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
         let node = state.node(&self.node)?;
-        let Some(settings) = state.machine_due(node, context.now_ms) else {
+        if !state.is_ca_repair_due(node, context.now_ms) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::no_drift_check_due() });
-        };
+        }
         let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
         let failures = last.filter(|job| job.state == JobState::Failed).map_or(0, |job| job.failures);
-        let (kind, input) = (settings.kind(), JobInput::Task(Box::new(Task::ReconcileMachine(settings))));
+        let (kind, input) = (JobKind::ReconcileControlPlane, JobInput::Task(Box::new(Task::ReconcileMachine)));
         let number = state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
         state.refresh_if_exclusive(kind, &self.node);
         Ok(number)

@@ -40,8 +40,8 @@ pub struct ClusterDrift {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeDrift {
-    /// The timestamps of the drift check for the node's patches and kubeconfigs. The check is
-    /// triggered when the node reports a new version.
+    /// The timestamps of the drift check for the node's kubeconfigs. `changed_ms` is when the node
+    /// last reported a new version or a lost CA, and also triggers a check of its labels.
     pub settings: DriftCheck,
     /// When the last check of the Node's labels and taints started, in Unix milliseconds. 0 means
     /// never.

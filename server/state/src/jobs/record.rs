@@ -2,7 +2,6 @@
 //! a joined machine), a user-requested job, or part of an upgrade or reboot. See
 //! docs/decisions/0018-single-job-model.md.
 
-use muster_cluster::drift::MachineSettings;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -218,8 +217,8 @@ impl Node {
 pub enum Task {
     /// Take an etcd snapshot.
     TakeSnapshot(muster_cluster::restore::SnapshotJob),
-    /// Correct drift in the machine's configuration, such as its kubeadm patches.
-    ReconcileMachine(MachineSettings),
+    /// Restore the CAs that kubeadm dropped from the control plane's kubeconfigs.
+    ReconcileMachine,
     /// Check that the machine can download what a planned upgrade needs. Holds the job's argument,
     /// which is cleared when the job ends.
     CheckUpdate(String),

@@ -31,7 +31,6 @@ fn rule_of(cause: Cause) -> Rule {
         | Cause::UnsupportedVersion
         | Cause::KubeadmMissing
         | Cause::KubeletMissing
-        | Cause::KubectlMissing
         | Cause::ExternalCa
         | Cause::Swap
         | Cause::SystemVerification
@@ -95,7 +94,7 @@ mod tests {
 
     #[test]
     fn permanent_failures_are_not_retried_but_unknown_failures_are() {
-        for cause in ["KubectlMissing", "Swap", "DiskFull", "ExternalCa"] {
+        for cause in ["KubeletMissing", "Swap", "DiskFull", "ExternalCa"] {
             assert_eq!(rule_for(cause, true), Rule::StopAndAsk, "{cause}");
         }
         assert_eq!(rule_for("OfLater", true), Rule::ResetThenRetry);

@@ -134,7 +134,7 @@ fn check_jobs(state: &State) {
             assert!(
                 job.is_order()
                     || job.is_maintenance()
-                    || matches!(job.kind, JobKind::ReconcileWorker | JobKind::RestartKubelet | JobKind::CheckUpdate)
+                    || matches!(job.kind, JobKind::RestartKubelet | JobKind::CheckUpdate)
                     || node.is_control_plane()
             );
         }

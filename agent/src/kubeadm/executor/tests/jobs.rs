@@ -13,18 +13,3 @@ async fn inspect_job_reports_the_installed_kubelet_version() {
     assert!(seen.summary.starts_with("kubelet v1.36.9,"), "{seen:?}");
     assert!(matches!(events_rx.try_recv(), Ok(JobEvent::Inspected(report)) if report.kubelet_version == "v1.36.9"));
 }
-
-#[tokio::test]
-async fn kubectl_is_required_only_on_a_control_plane_node_that_has_strategic_merge_patches() {
-    use muster_cluster::Role::{ControlPlane, Worker};
-    for (role, patch, expected) in
-        [(ControlPlane, "etcd.yaml", true), (ControlPlane, "etcd+json.yaml", false), (Worker, "etcd.yaml", false)]
-    {
-        let host = Arc::new(FakeHost { missing: "kubectl", ..FakeHost::default() });
-        host.write_atomic(&format!("/patches/{patch}"), 0o600, b"").unwrap();
-        let kubeadm = Kubeadm::new(host);
-        kubeadm.require(Some(Requirements { role: Some(role), paths: vec!["/patches".into()], ..Default::default() }));
-        let report = Box::pin(kubeadm.preflight(crate::preflight::JoinProgress { joined: true, begun: true })).await;
-        assert_eq!(report.finding("KubectlMissing").is_some(), expected, "{role:?} {patch}");
-    }
-}

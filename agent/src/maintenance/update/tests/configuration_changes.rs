@@ -158,6 +158,24 @@ async fn configuration_change_restarts_only_the_pods_whose_manifest_or_mounted_f
 }
 
 #[tokio::test(start_paused = true)]
+async fn patch_that_a_manual_upgrade_dropped_is_reported_as_drift_until_it_is_overwritten() {
+    let (host, _) = mk_adopted();
+    let generation = Generation { number: 1, pool: json!({ "maxPods": 50 }), ..Generation::default() };
+    generation.run(&host, UpdateKubelet).await.unwrap();
+    take_signals(&host);
+    host.world().write("/usr/bin/kubeadm", NEW);
+    PODS.iter().for_each(|pod| host.world().write(&pod.manifest(), &mk_manifest(pod.name, NEW)));
+    host.world().write(SETTINGS, "{}");
+    let drift = Vec::from_iter(report(&host).await.drift.iter().map(ToString::to_string));
+    assert!(matches!(&drift[..], [only] if only.ends_with("maxPods was removed")), "{drift:?}");
+    assert!(host.world().file(SETTINGS) == "{}" && take_signals(&host).is_empty());
+
+    Generation { overwrite_drift: true, ..generation }.run(&host, UpdateKubelet).await.unwrap();
+    assert!(host.world().file(SETTINGS).contains("\"maxPods\":50"));
+    assert!(report(&host).await.drift.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
 async fn kubelet_change_applies_the_pool_patch_and_flags_without_restarting_static_pods() {
     let (host, _) = mk_adopted();
     host.world().write(KUBELET_FLAGS, "KUBELET_KUBEADM_ARGS=\"--node-ip=::1\"\n");

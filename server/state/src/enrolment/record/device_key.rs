@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::record::{DriftCheck, Identity, Node};
+use crate::record::{Identity, Node};
 use crate::{Digest, is_default};
 
 /// A device key (a machine's key in a TPM or in firmware) that the machine has just proved it
@@ -56,11 +56,10 @@ impl Node {
     }
 
     /// Completes a node's re-enrolment once the node is Ready. Schedules a drift check of its
-    /// labels, because its Node object may have been recreated. Marks its local settings as up to
-    /// date, because the join has just written them.
+    /// labels, because its Node object may have been recreated.
     pub(crate) fn end_return(&mut self, now_ms: u64) {
         if self.identity.device_key.as_mut().and_then(|device| device.returning_since_ms.take()).is_some() {
-            self.drift.settings = DriftCheck { changed_ms: now_ms, checked_ms: now_ms + 1 };
+            self.drift.settings.changed_ms = now_ms;
         }
     }
 

@@ -1,10 +1,9 @@
 //! Samples for drift correction and for tracking a cluster's Kubernetes version.
 
-use muster_cluster::drift::MachineSettings;
 use muster_state::{
     CommandEnvelope, JobId, Reply,
     command::{ReconcileMachine, RecordClusterVersion, RecordDriftCheck},
-    record::{Job, JobInput, JobState, Task},
+    record::{Job, JobInput, JobKind, JobState, Task},
 };
 
 use super::plain;
@@ -43,13 +42,12 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(follow(world.state.clusters[&"c1".into()].revision));
     world.state.nodes.values_mut().take(1).for_each(|node| node.drift.labels_ms = world.now_ms);
-    let settings = MachineSettings { patches: "/etc/patches".into(), control_plane: true };
     world.state.last_job += 1;
     let node = world.state.nodes.values_mut().next().expect("a node");
-    let job = Job { id: JobId::numbered(world.state.last_job), kind: settings.kind(), ..node.steps[0].clone() };
-    node.jobs.push(Job {
-        state: JobState::Done,
-        input: JobInput::Task(Box::new(Task::ReconcileMachine(settings))),
-        ..job
-    });
+    let job = Job {
+        id: JobId::numbered(world.state.last_job),
+        kind: JobKind::ReconcileControlPlane,
+        ..node.steps[0].clone()
+    };
+    node.jobs.push(Job { state: JobState::Done, input: JobInput::Task(Box::new(Task::ReconcileMachine)), ..job });
 }

@@ -35,10 +35,10 @@ pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutc
         // The user who applied the cluster file sees the result.
         (Task::CheckVirtualIp(_), _) => {}
         (Task::TakeSnapshot(snapshot), _) => end_snapshot(state, &cluster, job, &snapshot.id),
-        (Task::ReconcileMachine(_), JobOutcome::Succeeded { summary, .. }) => {
+        (Task::ReconcileMachine, JobOutcome::Succeeded { summary, .. }) => {
             state.record_machine_check(&cluster, job, summary)
         }
-        (Task::ReconcileMachine(_), JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => {
+        (Task::ReconcileMachine, JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => {
             emit_job_finished(state, job)
         }
     }
