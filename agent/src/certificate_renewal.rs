@@ -1,23 +1,27 @@
-//! The `renew-certificates` job. See docs/clusters/certificates.md for the design.
-//!
-//! [`backup`] rolls back an incomplete renewal, and [`restart`] restarts the affected components.
+//! The `renew-certificates` job and the repair of kubeconfigs' CAs. See docs/clusters/certificates.md
+//! for the design. Both replace their files in a [`Transaction`].
 
-pub(crate) mod backup;
+mod ca_repair;
 pub(crate) mod certificates;
-pub(crate) mod restart;
 
 use std::time::Duration;
 
-use muster_cluster::certificates::RenewalSettings;
+use muster_cluster::certificates::{CertificateKind, DAY_MS, RenewalSettings};
 use serde_json::json;
+use zeroize::Zeroizing;
 
+use crate::api;
 use crate::executor::{Job, JobReporter};
 use crate::host::Host;
 use crate::kubeadm::call::{self, CallOutcome};
+use crate::kubeadm::control_plane::{API, Pod, loopback};
 use crate::kubeadm::{Cause, Kubeadm, Scrubber, kubelet_certificate, preflight};
+use crate::maintenance::update::restart::HealthBefore;
+use crate::maintenance::update::transaction::Transaction;
+use crate::maintenance::update::{done, failed, write_failure};
 use crate::preflight::JoinProgress;
-use crate::report::{Failure, JobResult, Observations};
-use certificates::{API_SERVER, CA, LEAVES, Leaf};
+use crate::report::JobResult;
+use certificates::{API_SERVER, CA, LEAVES, Leaf, PKI};
 
 /// The path of the kubeadm configuration file used to renew certificates. The file contains no
 /// secrets.
@@ -26,13 +30,16 @@ const CONFIG: &str = "/run/muster/renew.yaml";
 const LIMIT: Duration = Duration::from_secs(60);
 /// The first minor version of kubeadm that reads `v1beta4`.
 const V1BETA4_SINCE: u32 = 31;
+/// A certificate renewal restarts the API server if its loopback certificate expires within this
+/// many milliseconds. The API server generates that certificate only at startup.
+const LOOPBACK_MIN_REMAINING_MS: u64 = 180 * DAY_MS;
 
-fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
-    JobResult::Failed(Failure::untouched(cause, message.into()))
-}
-
-fn not_written(error: &std::io::Error) -> JobResult {
-    failed(Cause::FilesNotWritten, format!("cannot write to /etc/kubernetes or /run/muster: {error}"))
+/// Returns the static Pods that must restart after `renewed` were renewed. etcd and the API server
+/// reload their certificate files.
+fn affected_pods(host: &dyn Host, renewed: &[Leaf]) -> Vec<Pod> {
+    let is_old =
+        API.process(host).is_some_and(|api| loopback(host, &api).ends_ms < host.unix_ms() + LOOPBACK_MIN_REMAINING_MS);
+    is_old.then_some(API).into_iter().chain(renewed.iter().filter_map(|leaf| Pod::reading_once(leaf.file))).collect()
 }
 
 impl Kubeadm {
@@ -46,61 +53,73 @@ impl Kubeadm {
             // node.
             reporter.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
         }
-        outcome.map_or_else(
-            |outcome| outcome,
-            |summary| JobResult::Succeeded(Observations { summary, ..Observations::default() }),
-        )
+        outcome.map_or_else(|outcome| outcome, |summary| JobResult::Succeeded(done(summary)))
     }
 
     async fn renew(&self, job: &Job, reporter: &JobReporter) -> Result<String, JobResult> {
         let host = self.host.as_ref();
         self.check_no_kubeadm()?;
-        backup::roll_back(host).map_err(|error| not_written(&error))?;
         let settings = serde_json::from_str(&job.argument)
             .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
-        let before = restart::HealthBeforeRenewal::observe(self).await;
-        let leaves = self.renew_leaves(settings, job, reporter).await?;
+        let before = self.health_before().await;
+        let (transaction, count) =
+            Box::pin(self.renew_leaves(settings, |leaves| affected_pods(host, leaves), job, reporter)).await?;
         if kubelet_certificate::expired(host).is_some() && certificates::can_sign(host, CA) {
             self.renew_kubelet(job, reporter).await?;
         }
-        let restarted = restart::restart_affected(self, &leaves, before, job, reporter).await?;
+        let restarted = self.load_credentials(transaction, before, job, reporter).await?;
         let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
-        Ok(format!("{} certificates renewed; restarted: {restarted}", leaves.len()))
+        Ok(format!("{count} certificates renewed; restarted: {restarted}"))
     }
 
-    /// Renews the leaf certificates, rolling back all of them on failure. Restarts nothing.
+    /// Fails if another kubeadm process is running, because it may be writing the same files.
+    fn check_no_kubeadm(&self) -> Result<(), JobResult> {
+        let message = "kubeadm is running on this machine, so no changes are made until it exits";
+        if self.is_kubeadm_running() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
+    }
+
+    async fn health_before(&self) -> HealthBefore {
+        let host = self.host.as_ref();
+        let mut all = self.control_plane().certificates.into_iter();
+        if all.any(|it| it.kind == CertificateKind::Renewable && it.ends_ms <= host.unix_ms()) {
+            HealthBefore::Expired
+        } else if api::own_api_ready(host).await {
+            HealthBefore::ApiReady
+        } else {
+            HealthBefore::ApiDown
+        }
+    }
+
+    /// Renews the leaf certificates, rolling back all of them on failure. Restarts nothing. Returns
+    /// their number, and the transaction in which the restarts of the `affected` Pods are pending.
     pub(super) async fn renew_leaves(
         &self,
         settings: RenewalSettings,
+        affected: impl FnOnce(&[Leaf]) -> Vec<Pod> + Send,
         job: &Job,
         reporter: &JobReporter,
-    ) -> Result<Vec<Leaf>, JobResult> {
+    ) -> Result<(Transaction, usize), JobResult> {
         let host = self.host.as_ref();
+        let mut transaction = Transaction::for_credentials(host).map_err(write_failure(PKI))?;
         let version = preflight::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
         let config = configuration(host, &version, &job.node_name, settings)
             .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
-        host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(|error| not_written(&error))?;
+        host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(write_failure(CONFIG))?;
         let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.ca);
         let leaves: Vec<Leaf> = LEAVES.into_iter().filter(is_renewable).collect();
-        let files = backup::save(host, &leaves).map_err(|error| not_written(&error))?;
-        if let Err(outcome) = self.renew_files(&leaves, &files, job, reporter).await {
-            backup::roll_back(host).map_err(|error| not_written(&error))?;
-            return Err(outcome);
-        }
-        Ok(leaves)
+        let paths = Vec::from_iter(leaves.iter().flat_map(|leaf| leaf.key_path().into_iter().chain([leaf.path()])));
+        let write = async { self.renew_files(&leaves, job, reporter).await.map(|()| affected(&leaves)) };
+        transaction.replace_credentials(host, &paths, write).await?;
+        Ok((transaction, leaves.len()))
     }
 
     /// Renews `leaves` by running `kubeadm certs renew` once per certificate. `renew all` is
     /// avoided because it fails or silently skips certificates when a CA is missing.
-    async fn renew_files(
-        &self,
-        leaves: &[Leaf],
-        before: &backup::Files,
-        job: &Job,
-        reporter: &JobReporter,
-    ) -> Result<(), JobResult> {
+    async fn renew_files(&self, leaves: &[Leaf], job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         for leaf in leaves {
+            let path = leaf.path();
+            let old = Zeroizing::new(host.read(&path).unwrap_or_default());
             let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
             match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, reporter).await {
                 CallOutcome::Done => {}
@@ -109,17 +128,17 @@ impl Kubeadm {
                     return Err(failed(found.cause, format!("{}: {}", leaf.file, found.message)));
                 }
             }
-            let path = leaf.path();
-            let (old, new) = (before.get(&path), zeroize::Zeroizing::new(host.read(&path).unwrap_or_default()));
-            if old == new.as_slice() || leaf.read(host).is_none() {
+            let new = Zeroizing::new(host.read(&path).unwrap_or_default());
+            if old == new || leaf.read(host).is_none() {
                 return Err(failed(Cause::Unknown, format!("kubeadm reported success but did not renew {path}")));
             }
-            if let Some(whole) = leaf.key_path().is_none().then(|| certificates::with_restored_cas(old, &new)).flatten()
+            if let Some(whole) =
+                leaf.key_path().is_none().then(|| certificates::with_restored_cas(&old, &new)).flatten()
             {
-                host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(|error| not_written(&error))?;
+                host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(write_failure(&path))?;
             }
         }
-        backup::commit(host).map_err(|error| not_written(&error))
+        Ok(())
     }
 
     /// Replaces the kubelet's expired client certificate and restarts the kubelet.

@@ -5,13 +5,12 @@
 
 pub(crate) mod adopt;
 mod argv;
-mod ca_bundles;
+pub(crate) mod ca_bundles;
 pub(crate) mod call;
 mod cause;
 pub(crate) mod change_detection;
 mod configuration;
 pub(crate) mod control_plane;
-mod drift;
 mod executor;
 mod existing_cluster;
 mod hints;

@@ -1,18 +1,18 @@
 //! Tests with control-plane files in a temporary directory. tests/lab/run.sh and tests/lab/renew.sh
 //! cover real kubeadm and running components.
 
+use std::future::pending;
 use std::sync::Arc;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use futures_util::FutureExt as _;
 use muster_cluster::KeyAlgorithm;
-use muster_cluster::certificates::{BACKDATED_MS, CertificateKind, DAY_MS};
+use muster_cluster::certificates::BACKDATED_MS;
 use tempfile::TempDir;
 
-use super::certificates::{PKI, with_restored_cas};
+use super::certificates::with_restored_cas;
 use super::*;
-use super::{backup, certificates};
 use crate::host::{Machine, PodProcess};
-use crate::kubeadm::control_plane::loopback;
 
 /// 2001-01-01, in Unix milliseconds.
 const CREATED_MS: u64 = 978_307_200_000;
@@ -96,17 +96,37 @@ async fn agent_rolls_back_a_certificate_renewal_at_startup_only_if_it_was_interr
     let (_root, machine) = mk_machine();
     let (host, key) = (machine.as_ref(), format!("{PKI}/apiserver.key"));
     let before = (certificates::expiries(host), host.read(&key).unwrap());
-    backup::save(host, &LEAVES).unwrap();
-    for path in [&key, "/etc/kubernetes/admin.conf"] {
-        host.write_atomic(path, 0o600, b"half").unwrap();
-    }
+    let paths = [key.clone(), "/etc/kubernetes/admin.conf".to_owned()];
+    let interrupted = async {
+        paths.iter().for_each(|path| host.write_atomic(path, 0o600, b"half").unwrap());
+        pending().await
+    };
+    let mut transaction = Transaction::for_credentials(host).unwrap();
+    assert_eq!(transaction.replace_credentials(host, &paths, interrupted).now_or_never(), None);
+    assert_eq!(host.read(&key).unwrap(), b"half");
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!((certificates::expiries(host), host.read(&key).unwrap()), before);
-    backup::save(host, &LEAVES).unwrap();
-    host.write_atomic(&key, 0o600, b"new").unwrap();
-    backup::commit(host).unwrap();
+
+    let completed = async { host.write_atomic(&key, 0o600, b"new").map(|()| Vec::new()).map_err(write_failure(&key)) };
+    Transaction::for_credentials(host).unwrap().replace_credentials(host, &paths, completed).await.unwrap();
     Kubeadm::new(machine.clone()).take_over().await;
     assert_eq!(host.read(&key).unwrap(), b"new");
+    assert!(host.entries(PKI).unwrap().iter().all(|entry| !entry.name.starts_with("muster-")), "an old key remains");
+}
+
+#[tokio::test]
+async fn failed_renewal_restores_a_key_that_kubeadm_overwrote_through_a_symlink() {
+    let (root, machine) = mk_machine();
+    let (host, paths) = (machine.as_ref(), [format!("{PKI}/linked.key")]);
+    let link = root.path().join(&paths[0][1..]);
+    std::os::unix::fs::symlink("apiserver.key", &link).unwrap();
+    let before = host.read(&paths[0]).unwrap();
+    let stopped = async {
+        std::fs::write(&link, "half").unwrap();
+        Err(JobResult::Stopped)
+    };
+    let outcome = Transaction::for_credentials(host).unwrap().replace_credentials(host, &paths, stopped).await;
+    assert_eq!((outcome, host.read(&paths[0]).unwrap()), (Err(JobResult::Stopped), before));
 }
 
 #[tokio::test]

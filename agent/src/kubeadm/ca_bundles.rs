@@ -74,7 +74,7 @@ fn read_ca_records(host: &dyn Host) -> BTreeMap<String, Trust> {
 }
 
 /// Returns the names of the kubeconfigs from which kubeadm has dropped a CA.
-pub(super) fn lost(host: &dyn Host) -> Vec<&'static str> {
+pub(crate) fn lost(host: &dyn Host) -> Vec<&'static str> {
     let noted = read_ca_records(host);
     let has_lost = |name: &&str| {
         noted.get(*name).is_some_and(|before| Trust::read(host, name).is_some_and(|now| now.has_lost(before)))
@@ -90,7 +90,7 @@ pub(crate) fn finding(host: &dyn Host) -> Option<Finding> {
 }
 
 /// Restores the recorded CA bundle of the kubeconfig `name`.
-pub(super) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
+pub(crate) fn restore_ca_bundle(host: &dyn Host, name: &str) -> io::Result<()> {
     let (Some(before), Some(now)) = (read_ca_records(host).remove(name), Trust::read(host, name)) else {
         return Ok(());
     };

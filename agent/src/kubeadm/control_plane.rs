@@ -33,6 +33,15 @@ const ETCD_PEER_CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/peer.crt";
 const LOOPBACK: &str = "kube-apiserver:loopback";
 
 impl Pod {
+    /// Returns the Pod that reads the kubeconfig `name` only at startup, if there is one.
+    pub(crate) fn reading_once(name: &str) -> Option<Self> {
+        match name {
+            "controller-manager.conf" => Some(CONTROLLER_MANAGER),
+            "scheduler.conf" => Some(SCHEDULER),
+            _ => None,
+        }
+    }
+
     /// Returns the path of the Pod's manifest.
     pub(crate) fn manifest(self) -> String {
         format!("/etc/kubernetes/manifests/{}.yaml", self.name)

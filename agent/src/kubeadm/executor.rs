@@ -9,12 +9,9 @@ use crate::executor::{Job, JobReporter};
 use crate::host::SharedHost;
 use crate::instruction::{JobKind, PayloadFile};
 use crate::kubeadm::{Cause, Diagnosis, Scrubber, kubelet_certificate, logs, preserved_files};
+use crate::maintenance::{reboot, update};
 use crate::preflight::Requirements;
 use crate::report::{EtcdMembers, Failure, JobResult, Observations};
-use crate::{
-    certificate_renewal::backup,
-    maintenance::{reboot, update},
-};
 
 /// The timeout for quick kubeadm commands, such as `kubeadm config validate`.
 pub(super) const SHORT_TIMEOUT: Duration = Duration::from_secs(2 * 60);
@@ -92,13 +89,13 @@ impl Kubeadm {
             | JobKind::JoinWorker => Box::pin(self.join(&job, reporter)).await,
             JobKind::WaitReady => self.wait_ready(&job, reporter).await,
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, reporter)).await,
-            JobKind::ReconcileControlPlane => Box::pin(self.run_drift_correction(&job, reporter)).await,
+            JobKind::ReconcileControlPlane => Box::pin(self.repair_cas(&job, reporter)).await,
             JobKind::LeaveControlPlane => Box::pin(self.leave_control_plane(&job, reporter)).await,
             JobKind::Decommission => Box::pin(self.decommission(&job, reporter)).await,
             JobKind::CheckVirtualIp => crate::virtual_ip::preflight::run_job(self.host.as_ref(), &job).await,
             JobKind::InstallOs => Box::pin(crate::os_install::run(self, &job, reporter)).await,
             JobKind::Inspect => self.inspect(reporter).await,
-            JobKind::RenewCertificates => self.renew_certificates(&job, reporter).await,
+            JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
             JobKind::TakeSnapshot => {
                 crate::etcd_backup::take(crate::etcd_backup::Source::Host(self.host.as_ref()), &job, reporter).await
             }
@@ -143,9 +140,6 @@ impl Kubeadm {
             && let Err(error) = kubelet_certificate::enable_rotation(self.host.as_ref())
         {
             tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
-        }
-        if let Err(error) = backup::roll_back(self.host.as_ref()) {
-            tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
         }
         update::take_over(self.host.as_ref()).await;
         self.drift.allow_rendering();

@@ -11,7 +11,6 @@
 use std::io;
 
 use super::manifests;
-use crate::certificate_renewal::backup;
 use crate::host::{EntryKind, Host};
 
 /// The directory in which user-provided files are backed up during a reset. It mirrors their
@@ -66,8 +65,7 @@ pub(super) fn before_join(host: &dyn Host) -> io::Result<()> {
 pub(super) fn before_reset(host: &dyn Host, installed: &[String]) -> io::Result<()> {
     back_up_pods(host)?;
     back_up(host, KUBELET, &|path, _| KUBELET_USER_FILES.iter().any(|start| path.starts_with(start)))?;
-    let is_musters = |path: String| path == backup::SAVED || installed.contains(&path);
-    back_up(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !is_musters(format!("{PKI}/{path}")))?;
+    back_up(host, PKI, &|path, _| !is_kubeadm_pki_file(path) && !installed.contains(&format!("{PKI}/{path}")))?;
     host.sync_dirs(&[BACKUP_DIR])
 }
 

@@ -31,7 +31,7 @@ mod plan;
 mod probe;
 pub(crate) mod render;
 mod repair;
-mod restart;
+pub(crate) mod restart;
 mod runtime;
 #[cfg(test)]
 mod tests;
@@ -54,12 +54,14 @@ use crate::host::{Call, Exit, Host};
 use crate::instruction::JobKind;
 use crate::kubeadm::call::{self, CallOutcome};
 use crate::kubeadm::change_detection::KUBELET_CONFIG;
+use crate::kubeadm::control_plane::PODS;
 use crate::kubeadm::preflight::{join_phases, output};
 use crate::kubeadm::{Cause, Kubeadm, Scrubber, diagnose, logs};
 use crate::preflight::JoinProgress;
 use crate::report::{Failure, JobResult, Observations, Progress};
 
 use checkpoint::{KUBELET_FILES, KUBELET_FLAGS};
+use restart::HealthBefore;
 use transaction::Transaction;
 
 /// The minimum and maximum interval between polls in an upgrade job. The interval grows during a
@@ -162,9 +164,12 @@ pub(crate) async fn run(host: &dyn Host, call: Call, scrubber: &Scrubber) -> Res
     }
 }
 
-/// Cleans up after an interrupted update job: restores files, deletes temporary ones and starts a
+/// Cleans up after an interrupted update or renewal: restores files, deletes temporary ones and starts a
 /// stopped kubelet. Needs no server connection.
 pub(crate) async fn take_over(host: &dyn Host) {
+    if let Err(error) = Transaction::for_credentials(host) {
+        tracing::error!(%error, "cannot roll back an interrupted certificate renewal");
+    }
     if let Err(error) = Transaction::repair(host) {
         tracing::error!(%error, "cannot restore files after an interrupted update");
     }
@@ -212,6 +217,20 @@ impl Kubeadm {
             reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
         }
         outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
+    }
+
+    /// Restarts the static Pods that still use the credentials that `transaction` replaced, and
+    /// returns their names. Does not restart the kubelet, and works while the API is down.
+    pub(crate) async fn load_credentials(
+        &self,
+        transaction: Transaction,
+        before: HealthBefore,
+        job: &Job,
+        reporter: &JobReporter,
+    ) -> Result<Vec<&'static str>, JobResult> {
+        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub), Target::default());
+        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        Box::pin(upgrade.restart_stale(transaction, before)).await
     }
 }
 
@@ -329,7 +348,7 @@ impl Upgrade<'_> {
             let message = "the agent needs systemctl to restart the kubelet: upgrade this machine manually";
             return Err(failed(Cause::PreflightFailed, message));
         }
-        self.check_processes_visible()
+        self.check_processes_visible(&PODS)
     }
 
     fn phase(&self, word: &str) {

@@ -57,7 +57,9 @@ impl Upgrade<'_> {
             }
             // kubeadm renews certificates only for manifests that it replaces itself.
             self.phase("certificates");
-            Box::pin(self.kubeadm.renew_leaves(RenewalSettings::default(), self.job, self.reporter)).await?;
+            let renewed =
+                self.kubeadm.renew_leaves(RenewalSettings::default(), |_| Vec::new(), self.job, self.reporter);
+            Box::pin(renewed).await?;
         }
         let is_left_to_kubeadm = change.is_none();
         if let Some(change) = change {

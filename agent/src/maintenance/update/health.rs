@@ -2,6 +2,7 @@
 //! slow start gets the full timeout.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -16,6 +17,9 @@ use crate::report::JobResult;
 /// How long a restarted component must keep running before the agent assumes that its new flags are
 /// valid, in milliseconds.
 const SETTLED_MS: u64 = 3_000;
+/// The timeout for a static Pod to run again. It exceeds the kubelet's longest restart backoff of 5
+/// minutes.
+const START_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 /// The number of crashes that make a crash loop. A single crash may have a transient cause.
 pub(super) const CRASH_LOOP_CRASHES: usize = 2;
 /// The number of consecutive polls that must find no process before a container counts as exited.
@@ -137,6 +141,7 @@ impl Upgrade<'_> {
     ) -> Result<(), JobResult> {
         let mut all: Vec<Starts> =
             PODS.into_iter().filter(|pod| self.host.exists(&pod.manifest())).map(Starts::new).collect();
+        let limit = if matches!(awaited, Awaited::All) { READY_TIMEOUT } else { START_TIMEOUT };
         let started_at = Instant::now();
         loop {
             let health = self.health().await;
@@ -159,7 +164,7 @@ impl Upgrade<'_> {
                     format!("{} is crash-looping: {error}", crashed.pod.name),
                 ));
             }
-            if let Err(outcome) = self.pause(started_at, READY_TIMEOUT, Cause::ControlPlaneUnhealthy, &problem).await {
+            if let Err(outcome) = self.pause(started_at, limit, Cause::ControlPlaneUnhealthy, &problem).await {
                 return Err(match self.last_error(starts) {
                     Some(error) => map_failure_message(outcome, |why| format!("{why}: {error}")),
                     // The container never started, so the cause is in the kubelet's or runtime's log.

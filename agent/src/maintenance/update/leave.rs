@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::{OUTAGE_TIMEOUT, Upgrade, done, failed, take_over, write_failure};
 use crate::executor::{Job, JobReporter};
-use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, Pod, SCHEDULER};
+use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::kubeadm::{Cause, Kubeadm, Scrubber};
 use crate::report::{JobResult, Observations};
 
@@ -28,7 +28,7 @@ impl Upgrade<'_> {
         self.kubeadm.check_no_external_member(self.job)?;
         let _files = self.kubeadm.drift.files.lock().await;
         take_over(self.host).await;
-        self.check_processes_visible()?;
+        self.check_processes_visible(&PODS)?;
         self.phase("hand-over");
         crate::virtual_ip::release(self.host, self.reporter).await;
         if STOPPED_PODS.iter().any(|pod| self.host.exists(&pod.manifest()) || pod.process(self.host).is_some()) {

@@ -3,6 +3,9 @@
 //!
 //! A running kubelet would wait 30 s for the API server's watches to end, and another 10 to 15 s
 //! before starting each replacement Pod.
+//!
+//! A Pod that only needs to load new credentials is restarted in place: its process is terminated
+//! while the kubelet keeps running. That needs neither the API nor etcd.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,8 +13,12 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::health::Awaited;
 use super::leases::HeldLease;
+use super::transaction::Transaction;
 use super::{OUTAGE_TIMEOUT, Upgrade, checkpoint, etcd, failed, render, write_failure};
+use crate::api;
+use crate::certificate_renewal::certificates::PKI;
 use crate::host::{Call, Host, PodProcess};
 use crate::kubeadm::control_plane::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::kubeadm::{Cause, logs};
@@ -43,6 +50,19 @@ pub(super) struct Restarted {
     pub(super) leases: Vec<HeldLease>,
 }
 
+/// The control plane's health before its credentials were replaced. A restart in place must not make
+/// it worse.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum HealthBefore {
+    /// A certificate had expired. Restarted components need not stay up, because the other control
+    /// planes may still have expired certificates.
+    Expired,
+    /// The node's API server was not ready.
+    ApiDown,
+    /// The node's API server was ready.
+    ApiReady,
+}
+
 /// Runs `systemctl`. Ignores job cancellation, because a stopped kubelet must be started again.
 async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
     let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
@@ -63,18 +83,23 @@ async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {
     }
 }
 
-/// Returns the processes of `programs` that are listed in [`STOPPED`] and still running.
-fn left(host: &dyn Host, programs: &[&'static str]) -> Vec<PodProcess> {
-    let (named, mut processes) = (checkpoint::read(host, STOPPED), host.pod_processes(programs));
-    processes.retain(|process| named.split(' ').any(|pid| pid.parse() == Ok(process.pid)));
+/// Returns the PIDs that are listed in [`STOPPED`].
+fn listed(host: &dyn Host) -> Vec<i32> {
+    checkpoint::read(host, STOPPED).split(' ').filter_map(|pid| pid.parse().ok()).collect()
+}
+
+/// Returns the processes of `pod` among `pids` that are still running.
+fn left(host: &dyn Host, pod: Pod, pids: &[i32]) -> Vec<PodProcess> {
+    let mut processes = host.pod_processes(&[pod.name]);
+    processes.retain(|process| pids.contains(&process.pid));
     processes
 }
 
-/// Terminates a Pod's process with SIGTERM and then SIGKILL, as the kubelet would, but with less
-/// time for in-flight requests.
-async fn end(host: &dyn Host, pod: Pod) -> Result<(), String> {
-    let runs = || !left(host, &[pod.name]).is_empty();
-    let signal = |kill| left(host, &[pod.name]).iter().try_for_each(|it| host.end_pod_process(it, kill));
+/// Terminates a Pod's processes among `pids` with SIGTERM and then SIGKILL, as the kubelet would, but
+/// with less time for in-flight requests.
+async fn end(host: &dyn Host, pod: Pod, pids: &[i32]) -> Result<(), String> {
+    let runs = || !left(host, pod, pids).is_empty();
+    let signal = |kill| left(host, pod, pids).iter().try_for_each(|it| host.end_pod_process(it, kill));
     let refused = |error| format!("cannot stop {}: {error}", pod.name);
     signal(false).map_err(refused)?;
     if pod == API {
@@ -101,7 +126,7 @@ pub(super) async fn take_over(host: &dyn Host) -> Result<(), String> {
 async fn end_all(host: &dyn Host) -> Result<(), String> {
     // Stop dependents first. An API server without its etcd would keep clients waiting.
     for pod in [SCHEDULER, CONTROLLER_MANAGER, API, ETCD] {
-        end(host, pod).await?;
+        end(host, pod, &listed(host)).await?;
     }
     Ok(())
 }
@@ -168,8 +193,8 @@ impl Upgrade<'_> {
     /// Completes an interrupted restart of static Pods, even if the kubelet has been started again
     /// in the meantime.
     pub(super) async fn resume_restart(&self) -> Result<(), JobResult> {
-        let left = left(self.host, &PODS.map(|pod| pod.name));
-        let pods: Vec<Pod> = PODS.into_iter().filter(|pod| left.iter().any(|it| it.program == pod.name)).collect();
+        let pids = listed(self.host);
+        let pods: Vec<Pod> = PODS.into_iter().filter(|pod| !left(self.host, *pod, &pids).is_empty()).collect();
         if !self.host.exists(STOPPED) {
             return Ok(());
         } else if pods.is_empty() {
@@ -179,13 +204,61 @@ impl Upgrade<'_> {
         self.restart(&pods, async { Ok(()) }).await.map(drop)
     }
 
-    /// Fails if a static Pod's port is in use but the agent cannot see the Pod's process, and so
-    /// could not terminate it.
-    pub(super) fn check_processes_visible(&self) -> Result<(), JobResult> {
+    /// Restarts in place the static Pods that still use the credentials that `transaction` replaced,
+    /// one at a time, and closes the transaction. Returns their names.
+    pub(super) async fn restart_stale(
+        &self,
+        mut transaction: Transaction,
+        before: HealthBefore,
+    ) -> Result<Vec<&'static str>, JobResult> {
+        if before != HealthBefore::Expired {
+            self.check_processes_visible(&transaction.pods())?;
+        }
+        let mut restarted = Vec::new();
+        for pod in PODS {
+            let pids = Vec::from_iter(transaction.stale_processes(self.host, pod).iter().map(|it| it.pid));
+            if !pids.is_empty() {
+                Box::pin(self.restart_in_place(pod, &pids, before)).await?;
+                restarted.push(pod.name);
+            }
+        }
+        transaction.settle(self.host).map_err(write_failure(PKI))?;
+        Ok(restarted)
+    }
+
+    async fn restart_in_place(&self, pod: Pod, pids: &[i32], before: HealthBefore) -> Result<(), JobResult> {
+        let (host, name, cause) = (self.host, pod.name, Cause::ControlPlaneUnhealthy);
+        let started_at = Instant::now();
+        while self.kubeadm.is_kubelet_down().await {
+            let problem = format!("{name} was not restarted, because the kubelet is not running");
+            self.pause(started_at, OUTAGE_TIMEOUT * 2, cause, &problem).await?;
+        }
+        self.phase("restart");
+        self.reporter.line(format!("[restart] stopping {name}; the kubelet starts it again"));
+        if pod == API {
+            crate::virtual_ip::release(host, self.reporter).await;
+        }
+        let logs = self.observe_start().logs;
+        end(host, pod, pids).await.map_err(|why| failed(Cause::Forbidden, why))?;
+        if !left(host, pod, pids).is_empty() {
+            return Err(failed(cause, format!("{name} did not exit")));
+        } else if before != HealthBefore::Expired {
+            Box::pin(self.poll_static_pods(logs, Awaited::Running(&[pod]))).await?;
+        }
+        let started_at = Instant::now();
+        while before == HealthBefore::ApiReady && !api::own_api_ready(host).await {
+            self.pause(started_at, OUTAGE_TIMEOUT * 2, cause, "the API server is no longer ready").await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if the port of one of `pods` is in use but the agent cannot see the Pod's process, and
+    /// so could not terminate it.
+    pub(super) fn check_processes_visible(&self, pods: &[Pod]) -> Result<(), JobResult> {
         let is_hidden = |pod: &Pod| {
             self.host.exists(&pod.manifest()) && self.host.port_in_use(pod.port) && pod.process(self.host).is_none()
         };
-        let Some(Pod { name, .. }) = PODS.into_iter().find(is_hidden) else { return Ok(()) };
+        let Some(Pod { name, .. }) = pods.iter().copied().find(is_hidden) else { return Ok(()) };
         let message =
             format!("the agent can't see the process of {name}: run the agent in the machine's PID namespace");
         Err(failed(Cause::ControlPlaneUnhealthy, message))
@@ -194,7 +267,7 @@ impl Upgrade<'_> {
     /// Waits until all other etcd members respond, so that the local member can be restarted
     /// safely.
     pub(super) async fn await_other_members(&self) -> Result<(), JobResult> {
-        self.check_processes_visible()?;
+        self.check_processes_visible(&PODS)?;
         let started_at = Instant::now();
         // If the local member is not running, a restart cannot affect quorum.
         while ETCD.process(self.host).is_some() {

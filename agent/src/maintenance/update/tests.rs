@@ -2,6 +2,7 @@
 //! covers the real binaries.
 
 mod configuration_changes;
+mod credentials;
 mod downloads;
 mod kubeconfigs;
 mod node_software;
@@ -73,6 +74,10 @@ async fn execute_with(host: &Arc<Scripted>, kind: JobKind, target: &Target, payl
 }
 
 async fn execute_on(kubeadm: &Kubeadm, kind: JobKind, target: &Target, payload: Payload) -> Result<(), Failure> {
+    execute_argument(kubeadm, kind, serde_json::to_string(target).unwrap(), payload).await
+}
+
+async fn execute_argument(kubeadm: &Kubeadm, kind: JobKind, argument: String, payload: Payload) -> Result<(), Failure> {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,
@@ -80,7 +85,7 @@ async fn execute_on(kubeadm: &Kubeadm, kind: JobKind, target: &Target, payload: 
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload,
-        argument: serde_json::to_string(target).unwrap(),
+        argument,
         config_path: None,
         limit: None,
         state_dir: "/nowhere".into(),

@@ -4,6 +4,8 @@
 //! The agent first backs up the files and writes a [`Transaction`] record. With these, it can
 //! finish or roll back the change after a crash or power loss, without the API server. Deleting the
 //! record commits the change.
+//!
+//! Certificate renewals and CA repairs use the same record, as [`Kind::Credentials`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,15 +18,21 @@ use zeroize::Zeroizing;
 use super::etcd::RollbackProof;
 use super::restart::Restarted;
 use super::{Upgrade, encryption, map_failure_message, render, write_failure};
+use crate::certificate_renewal::certificates::PKI;
 use crate::configuration::Scope;
 use crate::configuration::baseline::{BASELINE, Baseline, file_sha256, sha256};
-use crate::host::{EntryKind, Host};
+use crate::host::{EntryKind, Host, PodProcess};
 use crate::kubeadm::change_detection::upgraded_ms;
 use crate::kubeadm::control_plane::{ETCD, PODS, Pod};
 use crate::report::JobResult;
 
 /// The file that records an update that is still in progress. `kubeadm reset` deletes it.
 pub(crate) const TRANSACTION: &str = "/etc/kubernetes/pki/muster-before-update.json";
+/// The file that records a replacement of credentials that is still in progress. It is separate from
+/// [`TRANSACTION`], because an unfinished update may need renewed certificates before it can end.
+const CREDENTIALS: &str = "/etc/kubernetes/pki/muster-before-renewal.json";
+/// The directory with the old credentials, which exists only until all new ones are written.
+const OLD_CREDENTIALS: &str = "/etc/kubernetes/pki/muster-before-renewal";
 /// The directory with the files that jobs have replaced, in one subdirectory per job.
 pub(super) const PREVIOUS: &str = "/etc/kubernetes/muster/previous";
 /// The number of subdirectories that are kept in [`PREVIOUS`]. An upgrade creates up to 3.
@@ -112,15 +120,54 @@ impl Change {
     }
 }
 
+/// What a [`Transaction`] changes. A node has at most one open transaction of each kind.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum Kind {
+    /// The files of a [`Change`], whose new content is known in advance.
+    Update,
+    /// Certificates, keys and kubeconfigs. kubeadm overwrites them in place, so a crash can leave any
+    /// content. Once all are written they are never rolled back, because the old ones may have expired.
+    Credentials,
+}
+
+impl Kind {
+    /// Returns the path of the transaction's record.
+    const fn record(self) -> &'static str {
+        match self {
+            Self::Update => TRANSACTION,
+            Self::Credentials => CREDENTIALS,
+        }
+    }
+
+    /// Copies the existing files among `paths` to the same paths below `directory`, durably.
+    fn back_up(self, host: &dyn Host, directory: &str, paths: &[String]) -> io::Result<()> {
+        host.make_private_dir(directory)?;
+        for path in paths.iter().filter(|path| host.exists(path)) {
+            let backup = format!("{directory}{path}");
+            // kubeadm writes through a symlink, whereas an update replaces it.
+            if self == Self::Credentials && host.link_target(path).is_some() {
+                host.write_atomic(&backup, 0o600, &Zeroizing::new(host.read(path)?))?;
+            } else {
+                host.copy(path, &backup, EntryKind::File)?;
+            }
+        }
+        // The new directories must survive a power loss too.
+        host.sync_dirs(&[directory])
+    }
+}
+
 /// The record of a change that has begun, and is neither committed nor rolled back.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Transaction {
+    kind: Kind,
     scope: Scope,
     /// The directory with the backups of the files that this transaction replaces.
     previous: String,
     files: BTreeMap<String, ChangedFile>,
     /// The names of the static Pods to restart.
     pods: Vec<String>,
+    /// The PIDs of the static Pods that still use replaced credentials.
+    stale: Vec<i32>,
     /// Whether all of this transaction's files have been written. If not, recovery after a crash
     /// must restore them from their backups.
     is_written: bool,
@@ -131,7 +178,7 @@ pub(crate) struct Transaction {
 #[derive(Serialize, Deserialize)]
 struct ChangedFile {
     existed: bool,
-    /// The digest of the new content, or `None` if the file is deleted.
+    /// The digest of the new content, or `None` if the file is deleted or holds credentials.
     sha256: Option<String>,
 }
 
@@ -139,11 +186,16 @@ impl Transaction {
     /// Reads the record of an unfinished update, if there is one. Ignores the record if a user has
     /// since run `kubeadm upgrade`, because that upgrade must not be rolled back.
     pub(crate) fn load(host: &dyn Host) -> io::Result<Option<Self>> {
-        if !host.exists(TRANSACTION) {
+        Self::load_kind(host, Kind::Update)
+    }
+
+    fn load_kind(host: &dyn Host, kind: Kind) -> io::Result<Option<Self>> {
+        let path = kind.record();
+        if !host.exists(path) {
             return Ok(None);
         }
-        let transaction: Self = serde_json::from_slice(&host.read(TRANSACTION)?)
-            .map_err(|_| io::Error::other(format!("{TRANSACTION} is damaged: remove it")))?;
+        let transaction: Self = serde_json::from_slice(&host.read(path)?)
+            .map_err(|_| io::Error::other(format!("{path} is damaged: remove it")))?;
         Ok((upgraded_ms(host) <= transaction.upgraded_ms).then_some(transaction))
     }
 
@@ -171,20 +223,23 @@ impl Transaction {
         }
     }
 
-    fn save(&mut self, host: &dyn Host, is_written: bool) -> Result<(), JobResult> {
+    fn save(&mut self, host: &dyn Host, is_written: bool) -> io::Result<()> {
         let was_written = std::mem::replace(&mut self.is_written, is_written);
         let json = serde_json::to_vec(&*self).map_err(io::Error::from);
-        let saved = json.and_then(|json| host.write_atomic(TRANSACTION, 0o600, &json));
+        let saved = json.and_then(|json| host.write_atomic(self.kind.record(), 0o600, &json));
         if saved.is_err() {
             self.is_written = was_written;
         }
-        saved.map_err(write_failure(TRANSACTION))
+        saved
     }
 
     /// Checks whether rolling back this transaction restores the file at `path`. A file that a user
-    /// has edited since the transaction wrote it is not restored.
+    /// has edited since an update wrote it is not restored.
     fn restores(&self, host: &dyn Host, path: &str) -> bool {
-        self.files.get(path).is_some_and(|file| path == BASELINE || file_sha256(host, path) == file.sha256)
+        self.files.get(path).is_some_and(|file| match self.kind {
+            Kind::Update => path == BASELINE || file_sha256(host, path) == file.sha256,
+            Kind::Credentials => file_sha256(host, path) != file_sha256(host, &format!("{}{path}", self.previous)),
+        })
     }
 
     /// Returns the content that the file at `path` would have if this transaction were rolled back.
@@ -224,6 +279,79 @@ impl Transaction {
         }
         Ok(())
     }
+
+    /// Returns a transaction for the node's credentials. If an earlier one was interrupted, restores
+    /// the files that it had not finished writing, and takes over its pending restarts.
+    pub(crate) fn for_credentials(host: &dyn Host) -> io::Result<Self> {
+        let earlier = Self::load_kind(host, Kind::Credentials)?;
+        if let Some(earlier) = earlier.as_ref().filter(|it| !it.is_written) {
+            earlier.restore(host, &[])?;
+        }
+        let mut transaction = Self {
+            kind: Kind::Credentials,
+            scope: Scope::ControlPlane,
+            previous: OLD_CREDENTIALS.to_owned(),
+            files: BTreeMap::new(),
+            pods: Vec::new(),
+            stale: earlier.map(|it| it.stale).unwrap_or_default(),
+            is_written: false,
+            upgraded_ms: upgraded_ms(host),
+        };
+        transaction.settle(host).map(|()| transaction)
+    }
+
+    /// Replaces the credentials at `paths` with the future `write`, which returns the static Pods
+    /// that must restart to load them. Restores all files if it fails. Restarts nothing.
+    pub(crate) async fn replace_credentials(
+        &mut self,
+        host: &dyn Host,
+        paths: &[String],
+        write: impl Future<Output = Result<Vec<Pod>, JobResult>>,
+    ) -> Result<(), JobResult> {
+        let file = |path: &String| (path.clone(), ChangedFile { existed: host.exists(path), sha256: None });
+        self.files = paths.iter().map(file).collect();
+        self.kind.back_up(host, &self.previous, paths).map_err(write_failure(OLD_CREDENTIALS))?;
+        self.save(host, false).map_err(write_failure(CREDENTIALS))?;
+        let written = write.await.and_then(|pods| {
+            // A process that starts after this point reads the new files.
+            let names = Vec::from_iter(pods.iter().map(|pod| pod.name));
+            self.stale.extend(host.pod_processes(&names).iter().map(|process| process.pid));
+            self.pods = names.into_iter().map(str::to_owned).collect();
+            let flushed = host.sync_dirs(&["/etc/kubernetes", PKI]);
+            flushed.and_then(|()| self.settle(host)).map_err(write_failure(CREDENTIALS))
+        });
+        if written.is_err() {
+            *self = Self::for_credentials(host).map_err(write_failure("the previous certificates"))?;
+        }
+        written
+    }
+
+    /// Returns the static Pods that this transaction restarts.
+    pub(super) fn pods(&self) -> Vec<Pod> {
+        PODS.into_iter().filter(|pod| self.pods.iter().any(|name| name == pod.name)).collect()
+    }
+
+    /// Returns the running processes of `pod` that use replaced credentials.
+    pub(super) fn stale_processes(&self, host: &dyn Host, pod: Pod) -> Vec<PodProcess> {
+        let mut processes = host.pod_processes(&[pod.name]);
+        processes.retain(|process| self.stale.contains(&process.pid));
+        processes
+    }
+
+    /// Makes the node's current credentials final, and deletes their backups. The record remains
+    /// while a process uses replaced credentials.
+    pub(super) fn settle(&mut self, host: &dyn Host) -> io::Result<()> {
+        self.files.clear();
+        if !self.stale.is_empty() {
+            self.stale = PODS.iter().flat_map(|pod| self.stale_processes(host, *pod)).map(|it| it.pid).collect();
+        }
+        if !self.stale.is_empty() {
+            self.save(host, true)?;
+        } else if host.exists(CREDENTIALS) {
+            host.remove(CREDENTIALS)?;
+        }
+        host.remove_all(OLD_CREDENTIALS)
+    }
 }
 
 impl Upgrade<'_> {
@@ -234,12 +362,7 @@ impl Upgrade<'_> {
         let name = time.to_string().replace(['-', ':'], "");
         let directory = format!("{PREVIOUS}/{name}");
         let copy = || -> io::Result<()> {
-            self.host.make_private_dir(&directory)?;
-            for path in paths.iter().filter(|path| self.host.exists(path)) {
-                self.host.copy(path, &format!("{directory}{path}"), EntryKind::File)?;
-            }
-            // The new directories must survive a power loss too.
-            self.host.sync_dirs(&[PREVIOUS])?;
+            Kind::Update.back_up(self.host, &directory, paths)?;
             let mut others: Vec<String> = self.host.entries(PREVIOUS)?.into_iter().map(|entry| entry.name).collect();
             others.retain(|other| *other != name);
             others.dedup();
@@ -297,20 +420,25 @@ impl Upgrade<'_> {
             (path.clone(), ChangedFile { existed: self.host.exists(path), sha256 })
         });
         let mut transaction = Transaction {
+            kind: Kind::Update,
             scope: change.scope,
             previous,
             files: files.collect(),
             pods: change.pods.iter().map(|pod| pod.name.to_owned()).collect(),
+            stale: Vec::new(),
             is_written: false,
             upgraded_ms: upgraded_ms(self.host),
         };
-        transaction.save(self.host, false).map(|()| transaction)
+        transaction.save(self.host, false).map_err(write_failure(TRANSACTION))?;
+        Ok(transaction)
     }
 
     /// Writes the files of `change`, and restores their previous content if any write fails. Call
     /// this before any component is restarted.
     fn write_or_restore(&self, transaction: &mut Transaction, change: &Change) -> Result<(), JobResult> {
-        let written = change.write_files(self.host).and_then(|()| transaction.save(self.host, true));
+        let written = change
+            .write_files(self.host)
+            .and_then(|()| transaction.save(self.host, true).map_err(write_failure(TRANSACTION)));
         if written.is_err() {
             drop(transaction.restore(self.host, &[]).and_then(|()| self.host.remove(TRANSACTION)));
         }
@@ -392,11 +520,10 @@ impl Upgrade<'_> {
                 .map_err(write_failure(TRANSACTION))?;
             return Ok(format!("the update was not reverted, because {why}; backups are in {}", transaction.previous));
         }
-        transaction.save(host, false)?;
+        transaction.save(host, false).map_err(write_failure(TRANSACTION))?;
         let mut kept = transaction.kept(host, proof.is_intact(host));
-        let is_restarted =
-            |pod: &Pod| transaction.pods.iter().any(|name| name == pod.name) && !kept.contains(&pod.manifest());
-        let pods: Vec<Pod> = PODS.into_iter().filter(is_restarted).collect();
+        let mut pods = transaction.pods();
+        pods.retain(|pod| !kept.contains(&pod.manifest()));
         let restore = async {
             // Decide again, now that the kubelet cannot start etcd.
             kept = transaction.kept(host, proof.holds(host));

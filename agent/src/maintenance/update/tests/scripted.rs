@@ -7,6 +7,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -42,6 +43,15 @@ pub(super) fn mk_manifest(name: &str, version: &str) -> String {
 pub(super) fn mk_certificate(names: &[&str]) -> String {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     rcgen::generate_simple_self_signed(names).unwrap().cert.pem()
+}
+
+/// Returns a kubeconfig that trusts the PEM bundle `cas`, with a new client certificate.
+pub(super) fn mk_kubeconfig(cas: &str) -> String {
+    let (cas, client) = (STANDARD.encode(cas), STANDARD.encode(mk_certificate(&[])));
+    format!(
+        "clusters:\n- cluster:\n    certificate-authority-data: {cas}\n  name: a\n\
+         users:\n- name: b\n  user:\n    client-certificate-data: {client}\n"
+    )
 }
 
 /// Renders a manifest from a `ClusterConfiguration`, as the given kubeadm version does.
@@ -136,6 +146,9 @@ pub(super) struct World {
     pub(super) probe_uid: u32,
     /// A kubelet version or text in the kubelet's configuration with which no new Pod starts.
     pub(super) starts_no_pods: Option<&'static str>,
+    /// How often the running kubelet has started each static Pod again. `None` if no Pod may be
+    /// terminated while the kubelet runs.
+    pub(super) restarts_in_place: Option<BTreeMap<&'static str, i32>>,
 }
 
 impl World {
@@ -227,6 +240,19 @@ impl World {
         }
     }
 
+    /// Simulates `kubeadm certs renew`, which overwrites files in place and keeps only the first CA.
+    pub(super) fn renew(&mut self, name: &str) -> io::Result<()> {
+        let (path, content) = if name.contains('.') {
+            (format!("/etc/kubernetes/{name}"), mk_kubeconfig(&self.file("/etc/kubernetes/pki/ca.crt")))
+        } else {
+            let certificate = mk_certificate(&[]);
+            self.write(&format!("/etc/kubernetes/pki/{name}.key"), &format!("key of {certificate}"));
+            (format!("/etc/kubernetes/pki/{name}.crt"), certificate)
+        };
+        self.write(&path, "");
+        self.live().map(|()| self.write(&path, &content))
+    }
+
     fn kubeadm(&mut self, version: &str, words: &[&str]) -> Result<String, String> {
         match words {
             ["version", ..] => return Ok(version.to_owned()),
@@ -235,6 +261,7 @@ impl World {
                     .map(|it| format!("r/{it}\n"))
                     .concat());
             }
+            ["certs", "renew", name, ..] => self.renew(name).map_err(|error| error.to_string())?,
             ["init", "phase", "preflight", ..] => {}
             ["init", "phase", rest @ ..] => self.init_phase(version, rest),
             ["upgrade", "apply", "--help"] if self.is_before_1_32 => {}
@@ -447,16 +474,21 @@ impl Host for Scripted {
     }
     fn pod_processes(&self, programs: &[&'static str]) -> Vec<PodProcess> {
         let running = programs.iter().filter(|program| self.world().running.contains_key(**program));
-        let pid =
-            |program| self.world().running[program].bytes().zip(1_i32..).map(|(byte, at)| i32::from(byte) * at).sum();
+        let pid = |program: &&'static str| {
+            let world = self.world();
+            let restarts = world.restarts_in_place.as_ref().and_then(|all| all.get(program)).unwrap_or(&0);
+            world.running[program].bytes().zip(1_i32..).map(|(byte, at)| i32::from(byte) * at).sum::<i32>() + restarts
+        };
         running.map(|program| PodProcess { program, pid: pid(program), started_ms: 0 }).collect()
     }
     /// Simulates a signal. The API server has open watches, so it survives SIGTERM.
     fn end_pod_process(&self, process: &PodProcess, kill: bool) -> io::Result<()> {
         let mut world = self.alive()?;
-        assert_eq!(world.kubelet, None, "the kubelet would start it again");
         world.calls.push(format!("{} {}", if kill { "KILL" } else { "TERM" }, process.program));
-        if kill || process.program != "kube-apiserver" {
+        if world.kubelet.is_some() {
+            let restarts = world.restarts_in_place.as_mut().expect("the kubelet would start it again");
+            *restarts.entry(process.program).or_default() += 1;
+        } else if kill || process.program != "kube-apiserver" {
             world.running.remove(process.program);
         }
         Ok(())
