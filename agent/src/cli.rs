@@ -16,7 +16,7 @@ use std::time::Duration;
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
 use tracing_subscriber::EnvFilter;
 
-use crate::error::Error;
+use crate::session::error::Error;
 
 pub use sources::{SettingsError, SettingsSources};
 

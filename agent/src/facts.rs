@@ -11,9 +11,11 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
+use crate::host::virtual_ips;
+use crate::identity;
+
 pub use cmdline::KernelArguments;
 pub use muster_cluster::facts::{Dropped, Facts};
-pub(crate) use network::source_towards;
 
 /// The paths from which facts are read.
 #[derive(Debug, Clone)]
@@ -57,12 +59,12 @@ impl Sources {
 pub fn read(sources: &Sources) -> Facts {
     let boot_mac = KernelArguments::read(&sources.proc).boot_mac().unwrap_or_default();
     let facts = Facts {
-        runs_from_memory: crate::identity::is_ephemeral(&sources.root),
+        runs_from_memory: identity::is_ephemeral(&sources.root),
         macs: ports::macs(&sources.net, &boot_mac),
         boot_mac,
         machine_id: machine_id(sources),
         hostname: hostname(sources),
-        addresses: network::addresses(&sources.proc, &crate::virtual_ip::stored_addresses(&sources.root)),
+        addresses: network::addresses(&sources.proc, &virtual_ips::stored_addresses(&sources.root)),
         architecture: std::env::consts::ARCH.to_owned(),
         ..smbios::read(&sources.dmi, &sources.device_tree)
     };

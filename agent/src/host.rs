@@ -1,29 +1,31 @@
-//! The agent's interface to the machine: files, processes, sockets, the clock and the local etcd.
+//! The agent's interface to the machine: files, processes, sockets, the clock and the container runtime.
+//!
+//! This is the lowest layer: it imports nothing from the rest of the agent.
 
+pub(crate) mod boot;
+pub mod clock;
+pub(crate) mod commands;
+pub(crate) mod content;
 mod disk;
-mod machine;
+pub(crate) mod machine;
+pub(crate) mod manifests;
 mod output_cache;
 mod process;
 mod proxy;
-mod sockets;
-mod static_pods;
+pub(crate) mod service;
+pub(crate) mod sockets;
+pub(crate) mod static_pods;
+pub(crate) mod virtual_ips;
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use muster_cluster::etcd::EtcdReport;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
-
-use crate::api::{Request, Response};
-use crate::etcd::EtcdError;
-use crate::kubeadm::Cause;
-use crate::report::{EtcdMembers, Failure};
 
 pub(crate) use disk::volume;
 pub use machine::Machine;
@@ -294,12 +296,6 @@ pub trait Host: Send + Sync + 'static {
     /// Checks whether the Unix socket `path` accepts connections.
     async fn answers(&self, path: &str) -> bool;
 
-    /// Sends a request to the API server in the given kubeconfig, using its client certificate.
-    /// HTTP error statuses are returned as responses. Times out after 15 seconds.
-    async fn api_request(&self, kubeconfig: &str, _request: &Request) -> Result<Response, Failure> {
-        Err(Failure::untouched(Cause::ApiServerUnreachable, format!("no route to the server of {kubeconfig}")))
-    }
-
     /// Writes a file atomically and durably. Missing parent directories are created with mode 0755.
     fn write_atomic(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()>;
 
@@ -363,27 +359,6 @@ pub trait Host: Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Returns the revision of the local etcd member.
-    async fn etcd_revision(&self) -> Result<u64, EtcdError> {
-        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
-    }
-
-    /// Compacts and defragments the local etcd member, and disarms the cluster's `NOSPACE` alarms.
-    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
-        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
-    }
-
-    /// Returns the names of the other voting etcd members that cannot serve a linearizable read.
-    async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
-        Ok(Vec::new())
-    }
-
-    /// Lists the etcd members and queries the status of each. Takes less than 8 seconds. Fails only
-    /// if this machine's own member cannot be queried.
-    async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
-        Err(EtcdError::Unreachable("this machine has no etcd".to_owned()))
-    }
-
     /// Returns a hash that changes when the file is modified or replaced. Cheap enough to call
     /// every few seconds.
     fn stamp(&self, path: &str) -> u64 {
@@ -441,25 +416,6 @@ pub trait Host: Send + Sync + 'static {
     /// Terminates the kubeadm processes left by an earlier run of this agent, and waits
     /// for them to exit.
     async fn end_orphans(&self);
-
-    /// Lists the etcd members through the local etcd. A `linearizable` read requires a quorum.
-    async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError>;
-
-    /// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
-    async fn etcd_members_at(&self, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
-        Err(EtcdError::Request(format!("no route to {endpoint}")))
-    }
-
-    /// Transfers etcd's leadership to a healthy voter if the local member has it. Returns that
-    /// voter's name, or `None` if the local member is not the leader.
-    async fn move_etcd_leader(&self) -> Result<Option<String>, EtcdError> {
-        Ok(None)
-    }
-
-    /// Removes the member with this hexadecimal ID through the etcd at `endpoint`.
-    async fn remove_etcd_member(&self, endpoint: &str, _id: &str) -> Result<(), EtcdError> {
-        Err(EtcdError::Request(format!("no route to {endpoint}")))
-    }
 }
 
 /// Moves a file or directory. Across file systems, removes the source only after the copy is durable.
@@ -486,6 +442,3 @@ fn copy_tree(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Resu
 pub fn change_hash(value: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
-
-/// A shared handle to a [`Host`].
-pub type SharedHost = Arc<dyn Host>;

@@ -14,14 +14,13 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use muster_common::files;
 use muster_trust::sealing::{SealingError, SealingPrivateKey};
 use muster_trust::{Peer, Pin, TlsIdentity};
 use rcgen::{CertificateParams, DistinguishedName, KeyPair, PublicKeyData};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
-
-use muster_common::files;
 
 /// The machine's stored identity. It contains no private keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

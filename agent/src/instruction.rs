@@ -1,5 +1,5 @@
 //! Domain types for instructions: the messages in which a server tells the agent which jobs to run.
-//! Only [`crate::wire`] builds them from protobuf messages.
+//! Only `wire` builds them from protobuf messages.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,6 +11,17 @@ use zeroize::Zeroizing;
 use crate::preflight::Requirements;
 
 pub use muster_cluster::JobKind;
+
+/// The mode in which a job is run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mode {
+    /// Run the job from the start.
+    Fresh,
+    /// Run only the remaining part of an interrupted job.
+    Remainder,
+    /// Abandon an interrupted job: reset the machine if that is safe, and report a failure.
+    GiveUp,
+}
 
 /// The unique identifier of a job on this machine. It combines a step ID with a counter of the
 /// machine's attempts to join the cluster.

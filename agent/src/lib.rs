@@ -9,16 +9,16 @@
 //! [`run`] is the entry point. It takes [`Settings`] and an [`Executor`]. Several agents can run in
 //! one process.
 //!
-//! - [`phase`] is a pure state machine that decides which job to run, probe or report next.
-//! - [`session`] is the event loop. It manages the connection and executes the state machine's
-//!   actions.
-//! - [`journal`] persists job state, so that work resumes after a crash or reboot.
-//! - [`executor`] runs jobs, either with [`kubeadm`] or simulated by [`simulator`].
+//! The modules form layers, each of which imports only those below it:
+//!
+//! - [`session`] is the event loop. It manages the connection, decides with a pure state machine
+//!   which job to run next, and keeps a journal, so that work resumes after a crash or reboot.
+//! - [`executor`] passes each job to its feature, or to a simulated machine.
+//! - [`jobs`] has one module per feature, such as joins, updates and restores.
+//! - [`clients`] sends requests to the Kubernetes API, etcd and Muster's servers.
 //! - [`host`] abstracts the machine's files, processes and sockets.
-//! - [`identity`] stores the machine's keys and certificate.
 //!
 //! The agent is a small static binary, so it links no Kubernetes client, Raft or storage library.
-//! [`api`] implements the few Kubernetes API requests that it needs.
 //!
 //! # Examples
 //!
@@ -34,47 +34,30 @@
 //! # Ok::<(), muster_agent::UrlError>(())
 //! ```
 
-pub mod api;
-mod artifact;
-mod certificate_renewal;
 pub mod cli;
-pub mod client;
-pub mod clock;
-mod configuration;
+pub mod clients;
 pub mod device_key;
-pub mod error;
-pub mod etcd;
-mod etcd_backup;
 pub mod executor;
 pub mod facts;
 pub mod host;
 pub mod identity;
 pub mod instruction;
-pub mod journal;
-pub mod kubeadm;
-mod maintenance;
-mod os_install;
-pub mod phase;
+pub mod jobs;
 pub mod preflight;
 pub mod report;
-mod restore;
 pub mod session;
 pub mod settings;
-pub mod simulator;
-pub mod state_lock;
-pub mod status;
 pub mod url;
-mod virtual_ip;
-pub mod wire;
 
-pub use error::{Error, Outcome};
 pub use executor::Executor;
+pub use executor::simulator::{Injection, Options as SimulatorOptions, Simulator};
 pub use facts::{Dropped, Facts, Sources};
 pub use host::Machine;
-pub use kubeadm::{Cause, Kubeadm};
+pub use jobs::kubeadm::Kubeadm;
+pub use muster_cluster::Cause;
+pub use session::error::{Error, Outcome};
 pub use session::run;
 pub use settings::{FactSource, RequestedAttributes, Settings, Token};
-pub use simulator::{Injection, Options as SimulatorOptions, Simulator};
 pub use url::{ServerUrl, UrlError};
 
 /// Returns the path of a binary of the Kubernetes lab, such as `etcd`.

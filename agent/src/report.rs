@@ -1,13 +1,66 @@
 //! Domain types for the job reports that the agent sends to a server.
 
-pub use muster_cluster::claim::clip_to as clip;
+use muster_cluster::Cause;
 use serde::{Deserialize, Serialize};
 
 use crate::instruction::Key;
-use crate::kubeadm::Cause;
+
+pub use muster_cluster::claim::clip_to as clip;
 
 /// The maximum length of a failure message in bytes, which matches the server's limit.
 pub const MESSAGE_BYTES_MAX: usize = 2048;
+
+/// The result of a check that may be inconclusive.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Tristate {
+    /// The condition is true.
+    Yes,
+    /// The condition is false.
+    No,
+    /// The condition could not be checked.
+    #[default]
+    Unknown,
+}
+
+/// This machine's etcd membership status.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Membership {
+    /// The machine is a voting member, and its etcd has a quorum.
+    Voter,
+    /// The machine is a learner that has not been promoted yet.
+    Learner,
+    /// The machine is not an etcd member: it has no local etcd, or it is missing from the cluster's
+    /// member list.
+    Absent,
+    /// The local etcd does not respond, and the machine may be a voter.
+    #[default]
+    Unknown,
+}
+
+/// The observed state of the machine after an interrupted job.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Evidence {
+    /// Whether `/etc/kubernetes/admin.conf` exists.
+    pub admin_conf: bool,
+    /// Whether `/etc/kubernetes/kubelet.conf` exists and the kubelet's certificate is intact.
+    pub kubelet_conf: bool,
+    /// Whether `/etc/kubernetes/bootstrap-kubelet.conf` exists. On a worker, kubeadm deletes it as
+    /// its last action.
+    pub bootstrap_conf: bool,
+    /// Whether the API server's static Pod manifest exists.
+    pub manifests: bool,
+    /// Whether any file created by kubeadm or the kubelet exists, including the files that the
+    /// other fields describe.
+    pub traces: bool,
+    /// Whether the API server is ready, checked with `admin.conf`.
+    pub api_ready: Tristate,
+    /// Whether a worker's Node object exists, checked with `kubelet.conf`.
+    pub node: Tristate,
+    /// The machine's etcd membership status.
+    pub membership: Membership,
+    /// The member list from the local etcd.
+    pub members: Option<EtcdMembers>,
+}
 
 /// The cause of a job's failure and the state in which it left the machine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,22 +5,29 @@ mod actions;
 mod backoff;
 mod downloads;
 mod enrol;
+pub mod error;
+pub mod journal;
 mod kubelet;
-mod lifecycle;
+pub(crate) mod lifecycle;
 mod link;
 mod os_install;
+pub mod phase;
 mod prefetch;
 mod readiness;
 mod renew;
 mod rollback_detection;
 mod server_updates;
+pub mod state_lock;
+pub mod status;
 mod stop;
 mod tick;
 mod tunnel;
 mod virtual_ip;
+pub mod wire;
 
 use std::collections::BTreeMap;
 use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 
 use muster_trust::sealing::SealingPrivateKey;
@@ -29,19 +36,21 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::error::{Error, LinkError, Outcome};
-use crate::executor::{JOB_EVENT_CAPACITY, JobEvent};
-use crate::identity::Identity;
-use crate::instruction::{Key, Payload};
-use crate::journal::JournalFile;
-use crate::phase::{Decider, Input};
+use crate::device_key::DeviceKey;
+use crate::executor::Executor;
+use crate::facts::Facts;
+use crate::identity::{Identity, Keyring};
+use crate::instruction::{self, Key, Payload};
+use crate::jobs::{JOB_EVENT_CAPACITY, JobEvent};
 use crate::preflight::Preflight;
 use crate::report::JobResult;
-use crate::wire;
-
+use crate::settings::Settings;
 use backoff::random_byte;
-use lifecycle::Agent;
+use error::{Error, LinkError, Outcome};
+use journal::JournalFile;
 use link::{Dialled, Incoming, ServerStream};
+use phase::{Decider, Input};
+use status::StatusFile;
 
 pub use lifecycle::run;
 pub(crate) use link::first_instruction;
@@ -50,6 +59,20 @@ pub(crate) use link::first_instruction;
 /// The delay gives the server time to start presenting that CA.
 const ROOT_CHECK_DELAY: Duration = Duration::from_secs(2);
 const ROOT_CHECK_JITTER: Duration = Duration::from_secs(20);
+
+/// The state that all sessions of one agent run share.
+#[derive(Clone)]
+pub(super) struct Agent {
+    pub(super) settings: Arc<Settings>,
+    pub(super) executor: Executor,
+    pub(super) keyring: Keyring,
+    pub(super) device_key: DeviceKey,
+    pub(super) facts: Facts,
+    /// The status shown on the local console.
+    pub(super) status: StatusFile,
+    /// A random ID for this run of the agent.
+    pub(super) instance: u64,
+}
 
 /// The result of one of the session's background tasks.
 enum Event {
@@ -301,7 +324,7 @@ impl Session {
 
     /// Logs the node's phase and message from the server's update `next`, and shows them on the
     /// local console. Also updates the session's timers.
-    fn show(&mut self, next: &crate::instruction::Instruction) {
+    fn show(&mut self, next: &instruction::Instruction) {
         let done = self.phase.journal().attempt;
         if next.attempt < done {
             tracing::warn!(attempt = next.attempt, done, "ignoring an instruction for an earlier attempt");

@@ -5,15 +5,15 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use muster_common::files;
 use muster_trust::{Pin, TokenProof, find_token, statement::Purpose};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::device_key::DeviceKeyLocations;
-use crate::facts::{Facts, Sources};
-use crate::identity::KeyError;
+use crate::facts::{self, Facts, Sources};
+use crate::identity::{self, KeyError};
 use crate::url::ServerUrl;
-use muster_common::files;
 
 /// An enrolment token. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]
@@ -186,7 +186,7 @@ impl Settings {
     /// Returns `facts` with the machine's current CPUs, memory and disks.
     pub(crate) fn refresh(&self, facts: Facts) -> Facts {
         match &self.facts {
-            FactSource::Machine(sources) => crate::facts::with_resources(sources, facts),
+            FactSource::Machine(sources) => facts::with_resources(sources, facts),
             FactSource::Given(_) => facts,
         }
     }
@@ -195,14 +195,14 @@ impl Settings {
     /// It includes the requested role, name and labels.
     pub(crate) fn facts(&self) -> Facts {
         let facts = match &self.facts {
-            FactSource::Machine(sources) => crate::facts::read(sources),
+            FactSource::Machine(sources) => facts::read(sources),
             FactSource::Given(facts) => (**facts).clone(),
         };
         Facts {
             wanted_role: self.requested.role.clone(),
             wanted_node_name: self.requested.node_name.clone(),
             labels: self.requested.labels.clone(),
-            ephemeral_state: crate::identity::is_ephemeral(&self.state_dir),
+            ephemeral_state: identity::is_ephemeral(&self.state_dir),
             ..facts
         }
     }

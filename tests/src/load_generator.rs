@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use muster_agent::client::connect_server;
+use muster_agent::clients::connection::connect_server;
 use muster_proto::AdminClient;
 use muster_proto::admin::v1::{CreateTokenRequest, ListTokensRequest, RenewTokenRequest};
 use muster_trust::{Anchor, client_config};

@@ -12,7 +12,7 @@ mod certified;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
-use muster_agent::client::connect_server;
+use muster_agent::clients::connection::connect_server;
 use muster_trust::{Anchor, TlsIdentity, client_config};
 use tonic::transport::Channel;
 

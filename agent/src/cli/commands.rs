@@ -10,23 +10,24 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
-use super::sources::{SettingsError, settings};
-use super::{DirectoryArgs, OutputFormat, RunArgs, SettingsSources, exit_with_error, exit_with_message};
-use crate::error::{Error, Outcome};
-use crate::executor::{Executor, Job, JobReporter};
+use super::sources::{SettingsError, SettingsSources, settings};
+use super::{DirectoryArgs, OutputFormat, RunArgs, exit_with_error, exit_with_message};
+use crate::executor::Executor;
+use crate::executor::simulator::{Options, Simulator};
 use crate::facts::{self, Sources};
 use crate::host::Machine;
-use crate::identity::Keyring;
-use crate::instruction::{Instruction, JobKind, Key, Payload};
-use crate::journal::JournalFile;
-use crate::kubeadm::mask;
-use crate::phase::Mode;
+use crate::identity::{self, Keyring};
+use crate::instruction::{Instruction, JobKind, Key, Mode, Payload};
+use crate::jobs::join::configuration::mask;
+use crate::jobs::virtual_ip::hooks;
+use crate::jobs::{Job, JobReporter};
+use crate::preflight;
 use crate::report::JobResult;
-use crate::session::{self, first_instruction};
+use crate::session::error::{Error, Outcome};
+use crate::session::journal::JournalFile;
+use crate::session::state_lock::StateLock;
+use crate::session::{self, first_instruction, wire};
 use crate::settings::Settings;
-use crate::simulator::{Options, Simulator};
-use crate::state_lock::StateLock;
-use crate::wire;
 
 /// Prints a line to standard output, ignoring write errors.
 macro_rules! say {
@@ -84,7 +85,7 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
 /// cluster requirements that the agent last saved to disk.
 fn interactive_executor(dirs: &DirectoryArgs) -> Executor {
     let executor = Executor::kubeadm(Arc::new(mk_machine(dirs, String::new())));
-    executor.require(Some(crate::preflight::load_requirements(&dirs.state_dir)));
+    executor.require(Some(preflight::load_requirements(&dirs.state_dir)));
     executor
 }
 
@@ -112,7 +113,7 @@ async fn cancel_on_signals(first: CancellationToken, second: CancellationToken) 
 
 pub(super) fn identify(dirs: &DirectoryArgs, output: OutputFormat) -> ExitCode {
     let mut facts = facts::read(&Sources::new(&dirs.root, &dirs.dmi_dir));
-    facts.ephemeral_state = crate::identity::is_ephemeral(&dirs.state_dir);
+    facts.ephemeral_state = identity::is_ephemeral(&dirs.state_dir);
     if output == OutputFormat::Json {
         return print_json(&facts);
     }
@@ -156,9 +157,9 @@ pub(super) fn configured(dirs: &DirectoryArgs) -> ExitCode {
 pub(super) async fn virtual_ip(hook: super::VirtualIpHook) -> ExitCode {
     let host = Machine::new("/".into(), "", String::new());
     let outcome = match hook {
-        super::VirtualIpHook::Check if crate::virtual_ip::hooks::check(&host).await => Ok(()),
+        super::VirtualIpHook::Check if hooks::check(&host).await => Ok(()),
         super::VirtualIpHook::Check => Err("this node's API server is not ready".to_owned()),
-        super::VirtualIpHook::Wait => crate::virtual_ip::hooks::wait(&host).await,
+        super::VirtualIpHook::Wait => hooks::wait(&host).await,
     };
     outcome.map_or_else(|message| exit_with_message(1, &message), |()| ExitCode::SUCCESS)
 }

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use super::{DirectoryArgs, print};
-use crate::clock::unix_ms;
 use crate::facts::{self, Facts, Sources};
-use crate::status::Status;
+use crate::host::clock::unix_ms;
+use crate::session::status::Status;
 
 /// The refresh interval.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);

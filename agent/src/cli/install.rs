@@ -3,28 +3,22 @@
 
 #[cfg(test)]
 mod regression_tests;
-mod system;
 
-use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, ExitCode};
-use std::{fs, io};
 
 use muster_common::files;
+use zeroize::Zeroizing;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, install_settings};
-use super::{EnrolmentArgs, InstallArgs, exit_with_message};
-use system::System;
+use super::{InstallArgs, exit_with_message};
+use crate::host;
+use crate::host::service::system::System;
+use crate::host::service::{self, ServiceError, UNIT, copy, disk_error, enable, unit_for, write};
 
 /// The path of the enrolment token file for the installed agent. Only root can read it.
 const TOKEN: &str = "/etc/muster/token";
-const UNIT: &str = "muster-agent.service";
-/// The systemd unit, identical to the one shipped in packages.
-const UNIT_TEXT: &str = include_str!("../../../deploy/systemd/muster-agent.service");
-/// Standard paths of the agent binary in packages and images. If the agent runs from one of these
-/// paths, `install` does not copy the binary.
-const STANDARD_PATHS: [&str; 2] = ["/usr/bin/muster-agent", "/usr/local/bin/muster-agent"];
 /// The directory in which `install --next-root` stores the agent binary. A separate tmpfs is
 /// mounted there, because some systems mount /run with `noexec`.
 const NEXT_ROOT_DIR: &str = "/run/muster-boot";
@@ -38,79 +32,48 @@ pub(super) fn run(args: &InstallArgs) -> ExitCode {
     exit_with_message(code, &message)
 }
 
-/// Installs `program` as the agent's service, without settings, in the system that is mounted at `root`.
-pub(crate) fn install_into_image(root: &Path, program: &Path) -> Result<(), String> {
-    let args = InstallArgs { told: EnrolmentArgs::default(), root: root.to_owned(), bin_dir: None, next_root: false };
-    let system = System { root, program, volume: &crate::host::volume };
-    install_into(&system, &args).map(drop).map_err(|error| error.into_code_and_message().1)
-}
-
 /// An installation error.
 enum InstallError {
     Settings(SettingsError),
-    Disk(PathBuf, io::Error),
+    Target(ServiceError),
     Service(String),
-    /// The target system is unsupported. Detected before anything is written.
-    Unsupported(String),
+}
+
+impl From<ServiceError> for InstallError {
+    fn from(error: ServiceError) -> Self {
+        Self::Target(error)
+    }
 }
 
 impl InstallError {
     fn into_code_and_message(self) -> (u8, String) {
         match self {
             Self::Settings(error) => (error.exit_code(), error.to_string()),
-            Self::Disk(path, error) => (1, format!("{}: {error}", path.display())),
+            Self::Target(error @ ServiceError::Disk(..)) => (1, error.to_string()),
             Self::Service(why) => (1, why),
-            Self::Unsupported(why) => (3, format!("nothing was installed: {why}")),
+            Self::Target(error @ ServiceError::Unsupported(_)) => (3, error.to_string()),
         }
     }
-}
-
-/// Maps an I/O error to a failure at `path`.
-fn disk_error(path: &Path) -> impl Fn(io::Error) -> InstallError {
-    move |error| InstallError::Disk(path.to_owned(), error)
 }
 
 fn install(args: &InstallArgs) -> Result<String, InstallError> {
     let program = std::env::current_exe().map_err(disk_error(Path::new("muster-agent")))?;
-    install_into(&System { root: &args.root, program: &program, volume: &crate::host::volume }, args)
+    install_into(&System { root: &args.root, program: &program, volume: &host::volume }, args)
 }
 
 fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, InstallError> {
     let enrolment = install_settings(&args.told).map_err(InstallError::Settings)?;
-    let within = |path: &str| system.resolve(path);
     let is_own = args.root == Path::new("/");
-    system.check().map_err(InstallError::Unsupported)?;
-    let program = system.program;
-    let existing_path =
-        STANDARD_PATHS.into_iter().find(|own| is_own && args.bin_dir.is_none() && program == within(own));
-    let install_path = match existing_path {
-        Some(install_path) => install_path.to_owned(),
-        None => {
-            let directory = system.bin_dir(args.bin_dir.as_deref()).map_err(InstallError::Unsupported)?;
-            copy(program, &within(directory).join("muster-agent"))?;
-            format!("{}/muster-agent", directory.trim_end_matches('/'))
-        }
-    };
-    // The packaged unit finds the binary only at the standard paths.
-    let packaged = ["/usr/lib/systemd/system", "/lib/systemd/system"].into_iter();
-    let mut packaged = packaged
-        .filter(|directory| within(directory).join(UNIT).exists() && STANDARD_PATHS.contains(&install_path.as_str()));
-    let packaged = packaged.next();
-    let units = within("/etc/systemd/system");
-    if packaged.is_none() {
-        write(&units.join(UNIT), 0o644, unit_for(Path::new(&install_path)).as_bytes())?;
-    }
-    let settings = within("/etc/muster/agent.toml");
+    let mut settings = Vec::new();
     if let Some((mut file, token)) = enrolment {
         if let Some(token) = token {
-            write(&within(TOKEN), 0o600, token.expose().as_bytes())?;
+            settings.push((TOKEN, 0o600, Zeroizing::new(token.expose().to_owned())));
             file.token_file = Some(TOKEN.into());
         }
         // Strings, lists of strings and paths can always be serialised as TOML.
-        write(&settings, 0o644, toml::to_string(&file).unwrap_or_default().as_bytes())?;
+        settings.push(("/etc/muster/agent.toml", 0o644, Zeroizing::new(toml::to_string(&file).unwrap_or_default())));
     }
-    // Create the symlink directly, because systemctl cannot manage a system that is not running.
-    enable(&units, Path::new(packaged.unwrap_or("/etc/systemd/system")))?;
+    let install_path = service::install(system, args.bin_dir.as_deref(), &settings)?;
     if !is_own {
         return Ok(format!(
             "installed as {install_path} in {}; the agent starts when that system boots",
@@ -133,12 +96,6 @@ fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, Insta
     Ok("installed and started muster-agent.service; run `muster-agent console` to see its status".to_owned())
 }
 
-/// Returns the agent's systemd unit file, edited to run the binary at `program`. An absolute path
-/// is used because systemd searches only a few directories, and none before version 239.
-fn unit_for(program: &Path) -> String {
-    UNIT_TEXT.replace("=muster-agent ", &format!("={} ", program.display()))
-}
-
 /// Installs the agent binary and its systemd unit into `/run`. Called from an initramfs, whose
 /// `/run` the booted system inherits. Writes no settings file.
 fn install_into_next_root() -> Result<String, InstallError> {
@@ -153,28 +110,6 @@ fn install_into_next_root() -> Result<String, InstallError> {
     write(&units.join(UNIT), 0o644, unit_for(&copied).as_bytes())?;
     enable(units, units)?;
     Ok("installed the agent in /run for the system that boots next".to_owned())
-}
-
-fn copy(program: &Path, to: &Path) -> Result<(), InstallError> {
-    let content = fs::read(program).map_err(disk_error(program))?;
-    write(to, 0o755, &content)
-}
-
-fn write(path: &Path, mode: u32, content: &[u8]) -> Result<(), InstallError> {
-    files::make_directory(files::parent_dir(path), 0o755).map_err(disk_error(path))?;
-    files::replace(path, mode, content).map_err(disk_error(path))
-}
-
-/// Enables the agent's systemd unit, like `systemctl enable`: creates a symlink in
-/// `<units>/multi-user.target.wants` to the unit file in `directory`.
-fn enable(units: &Path, directory: &Path) -> Result<(), InstallError> {
-    let wants = units.join("multi-user.target.wants");
-    files::make_directory(&wants, 0o755).map_err(disk_error(&wants))?;
-    let link = wants.join(UNIT);
-    match symlink(directory.join(UNIT), &link) {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(disk_error(&link)(error)),
-        Ok(()) | Err(_) => Ok(()),
-    }
 }
 
 fn systemctl(arguments: &[&str]) -> Result<(), InstallError> {
@@ -194,11 +129,15 @@ fn systemctl(arguments: &[&str]) -> Result<(), InstallError> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::PermissionsExt as _;
 
-    use super::super::{Cli, Command as Subcommand};
-    use super::*;
     use clap::Parser as _;
+
+    use super::*;
+    use crate::cli::{Cli, Command as Subcommand};
+    use crate::host::service::UNIT_TEXT;
+    use crate::settings;
 
     const PIN: &str = "sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
@@ -232,8 +171,7 @@ mod tests {
         for _ in 0..2 {
             assert!(install(&mk_args(root.path(), &enrolment)).is_ok());
         }
-        let settings: crate::settings::FileSettings =
-            toml::from_str(&read(root.path(), "etc/muster/agent.toml")).unwrap();
+        let settings: settings::FileSettings = toml::from_str(&read(root.path(), "etc/muster/agent.toml")).unwrap();
         assert_eq!(
             (settings.server.len(), settings.ca_hash.as_deref(), settings.role.as_deref()),
             (2, Some(PIN), Some("worker"))

@@ -40,9 +40,10 @@ mod regression_tests {
     use clap::Parser as _;
 
     use super::*;
+    use crate::cli;
 
     fn error_for(line: &str, is_root: bool, has_variables: bool) -> Option<String> {
-        let cli = crate::cli::Cli::try_parse_from(format!("muster-agent {line}").split(' ')).unwrap();
+        let cli = cli::Cli::try_parse_from(format!("muster-agent {line}").split(' ')).unwrap();
         missing_root_error(&cli.command, is_root, has_variables)
     }
 

@@ -12,6 +12,7 @@ use super::environment::Environment;
 use super::{EnrolmentArgs, RunArgs, firmware};
 use crate::device_key::DeviceKeyLocations;
 use crate::facts::{self, KernelArguments, Sources};
+use crate::identity;
 use crate::settings::{FactSource, FileSettings, RequestedAttributes, SAVED_SETTINGS_FILE, Settings, Token};
 use crate::url::{ServerUrl, UrlError};
 
@@ -281,7 +282,7 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
         connect_timeout,
         facts,
         requested: requested(&args.told, sources)?,
-        device_key: device_key_locations(args, sources, crate::identity::is_ephemeral),
+        device_key: device_key_locations(args, sources, identity::is_ephemeral),
         no_etcd_tunnel: no_etcd_tunnel(&args.told, sources)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })

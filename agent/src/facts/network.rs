@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
 use muster_cluster::facts::LIST_MAX;
 
 use super::ports::is_virtual;
+use crate::host::sockets::source_towards;
 
 /// The flags of unstable addresses: `IFA_F_TEMPORARY`, `IFA_F_DADFAILED` and `IFA_F_DEPRECATED`.
 const UNSTABLE_FLAGS: u32 = 0x01 | 0x08 | 0x20;
@@ -47,14 +48,6 @@ fn stable_address(source: IpAddr, table: &str) -> IpAddr {
     let same_interface = local_v6(table).filter(|(_, name)| Some(*name) == interface).map(|(address, _)| address);
     // Selects `source` itself if present, or else the address with the longest common prefix.
     same_interface.min_by_key(|address| address.to_bits() ^ own.to_bits()).map_or(source, IpAddr::from)
-}
-
-/// Returns the source address that the kernel would use to reach `to`.
-pub(crate) fn source_towards(to: IpAddr) -> Option<IpAddr> {
-    let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    let socket = UdpSocket::bind((any, 0)).ok()?;
-    socket.connect((to, 9)).ok()?;
-    socket.local_addr().ok().map(|address| address.ip())
 }
 
 /// Extracts the local IPv4 addresses from `fib_trie`, where each is followed by a `/32 host LOCAL`

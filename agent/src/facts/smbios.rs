@@ -6,7 +6,8 @@ use std::path::Path;
 
 use muster_cluster::facts::is_placeholder;
 
-use crate::facts::{Dropped, Facts};
+use super::{Dropped, Facts};
+use crate::report;
 
 /// The maximum length of a value, in bytes. Real values are a few dozen bytes long.
 const VALUE_BYTES_MAX: usize = 256;
@@ -42,7 +43,7 @@ pub(super) fn read(dmi: &Path, device_tree: &Path) -> Facts {
 
 fn sanitise(text: &str) -> String {
     let printable: String = text.trim().chars().filter(|c| !c.is_control()).collect();
-    crate::report::clip(printable.trim(), VALUE_BYTES_MAX)
+    report::clip(printable.trim(), VALUE_BYTES_MAX)
 }
 
 #[cfg(test)]

@@ -8,21 +8,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use muster_cluster::etcd::EtcdReport;
+use muster_common::files;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::api::{self, Request, Response};
-use crate::etcd::{self, EtcdError};
-use crate::host::output_cache::{OutputCache, is_cacheable};
-use crate::host::{
-    Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Proxy, Tail, Volume,
-    change_hash, disk, process, sockets, static_pods,
+use super::output_cache::{OutputCache, is_cacheable};
+use super::proxy::Proxy;
+use super::{
+    Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Tail, Volume, change_hash,
+    clock, disk, process, sockets, static_pods,
 };
-use crate::report::{EtcdMembers, Failure};
-use muster_common::files;
 
 /// Directories searched for executables after the agent's PATH, because systemd's PATH may lack
 /// some of them.
@@ -179,10 +176,6 @@ impl Host for Machine {
         UnixStream::connect(self.resolve(path)).await.is_ok()
     }
 
-    async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
-        api::send(self, kubeconfig, request).await
-    }
-
     fn write_atomic(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
         files::replace(&self.resolve_for_write(path)?, mode, content)
     }
@@ -304,22 +297,6 @@ impl Host for Machine {
         sockets::stop_pod_sandboxes(&self.resolve(socket)).await
     }
 
-    async fn etcd_revision(&self) -> Result<u64, EtcdError> {
-        etcd::revision(self).await
-    }
-
-    async fn clear_etcd_no_space(&self) -> Result<(), EtcdError> {
-        etcd::clear_no_space(self).await
-    }
-
-    async fn silent_etcd_members(&self) -> Result<Vec<String>, EtcdError> {
-        etcd::unhealthy_voters(self).await
-    }
-
-    async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
-        etcd::report(self).await
-    }
-
     fn stamp(&self, path: &str) -> u64 {
         // Use ctime, because package managers set mtime to the build time.
         let file = fs::metadata(self.resolve(path)).ok();
@@ -366,7 +343,7 @@ impl Host for Machine {
     }
 
     fn source_towards(&self, address: IpAddr) -> Option<IpAddr> {
-        crate::facts::source_towards(address)
+        sockets::source_towards(address)
     }
 
     fn proxy(&self) -> Option<Proxy> {
@@ -386,7 +363,7 @@ impl Host for Machine {
     }
 
     fn unix_ms(&self) -> u64 {
-        crate::clock::unix_ms()
+        clock::unix_ms()
     }
 
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
@@ -419,22 +396,6 @@ impl Host for Machine {
 
     async fn end_orphans(&self) {
         process::terminate_tagged(&self.tag, &["kubeadm"]).await;
-    }
-
-    async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
-        etcd::list_members(self, linearizable).await
-    }
-
-    async fn etcd_members_at(&self, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
-        etcd::list_members_at(self, endpoint).await
-    }
-
-    async fn move_etcd_leader(&self) -> Result<Option<String>, EtcdError> {
-        etcd::move_leader(self).await
-    }
-
-    async fn remove_etcd_member(&self, endpoint: &str, id: &str) -> Result<(), EtcdError> {
-        etcd::remove_member(self, endpoint, id).await
     }
 }
 

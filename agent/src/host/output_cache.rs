@@ -52,7 +52,8 @@ mod tests {
 
     use tokio_util::sync::CancellationToken;
 
-    use crate::host::{Call, Host as _, Machine};
+    use crate::host::machine::Machine;
+    use crate::host::{Call, Host as _};
 
     #[tokio::test]
     async fn output_is_reused_until_the_binary_is_replaced_and_never_for_a_launcher() {

@@ -14,7 +14,7 @@ use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::host::{Call, Exit, LINE_BYTES_MAX, LINES_MAX, OnLine, Output};
+use super::{Call, Exit, LINE_BYTES_MAX, LINES_MAX, OnLine, Output};
 
 /// The environment variable that tags the agent's child processes and their descendants.
 pub(super) const TAG: &str = "MUSTER_AGENT_CALL";

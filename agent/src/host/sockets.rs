@@ -1,10 +1,10 @@
 //! Finds listening TCP sockets on the real machine, and makes CRI calls to its container runtime.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
+use std::{fs, io};
 
 use muster_proto::Connector;
 use tokio::net::UnixStream;
@@ -241,6 +241,14 @@ where
     };
     let late = |_| Status::deadline_exceeded(format!("no answer within {} s", limit.as_secs()));
     tokio::time::timeout(limit, Box::pin(probe)).await.map_err(late)?
+}
+
+/// Returns the source address that the kernel would use to reach `to`.
+pub(crate) fn source_towards(to: IpAddr) -> Option<IpAddr> {
+    let any: IpAddr = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    let socket = UdpSocket::bind((any, 0)).ok()?;
+    socket.connect((to, 9)).ok()?;
+    socket.local_addr().ok().map(|address| address.ip())
 }
 
 #[cfg(test)]

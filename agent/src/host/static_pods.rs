@@ -1,5 +1,5 @@
-//! Finds the processes of kubeadm's static Pods in /proc. This needs neither the Kubernetes API nor
-//! crictl, and works with every container runtime.
+//! kubeadm's static Pods, and their processes in /proc. Finding them needs neither the Kubernetes API
+//! nor crictl, and works with every container runtime.
 
 use std::fs;
 use std::io;
@@ -7,12 +7,48 @@ use std::io;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::PodProcess;
+use super::{Host, PodProcess};
 
 /// The length in bytes to which the kernel truncates process names.
 const NAME_BYTES: usize = 15;
 /// One tick in /proc, in milliseconds (`USER_HZ` is 100).
 const TICK_MS: u64 = 10;
+
+pub(crate) const ETCD: Pod = Pod { name: "etcd", port: 2379 };
+pub(crate) const API: Pod = Pod { name: "kube-apiserver", port: 6443 };
+pub(crate) const CONTROLLER_MANAGER: Pod = Pod { name: "kube-controller-manager", port: 10257 };
+pub(crate) const SCHEDULER: Pod = Pod { name: "kube-scheduler", port: 10259 };
+pub(crate) const PODS: [Pod; 4] = [ETCD, API, CONTROLLER_MANAGER, SCHEDULER];
+
+/// One of kubeadm's static Pods.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Pod {
+    /// The Pod's name, which is also the name of its binary.
+    pub(crate) name: &'static str,
+    /// The Pod's default port.
+    pub(crate) port: u16,
+}
+
+impl Pod {
+    /// Returns the Pod that reads the kubeconfig `name` only at startup, if there is one.
+    pub(crate) fn reading_once(name: &str) -> Option<Self> {
+        match name {
+            "controller-manager.conf" => Some(CONTROLLER_MANAGER),
+            "scheduler.conf" => Some(SCHEDULER),
+            _ => None,
+        }
+    }
+
+    /// Returns the path of the Pod's manifest.
+    pub(crate) fn manifest(self) -> String {
+        format!("/etc/kubernetes/manifests/{}.yaml", self.name)
+    }
+
+    /// Returns the Pod's process if it is running and visible to the agent.
+    pub(crate) fn process(self, host: &dyn Host) -> Option<PodProcess> {
+        host.pod_processes(&[self.name]).pop()
+    }
+}
 
 /// Lists the processes of kubeadm's static Pods that run one of `programs`.
 ///

@@ -3,20 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use muster_cluster::Cause;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use crate::error::Error;
-use crate::etcd_backup::upload::Upload;
-use crate::executor::{Job, JobEvent, JobReporter};
-use crate::instruction::{JobKind, Key, Payload};
-use crate::kubeadm::Cause;
-use crate::phase::{Action, Input, Mode};
+use super::error::Error;
+use super::link::ServerStream;
+use super::phase::{Action, Input};
+use super::{Session, wire};
+use crate::clients::upload::Upload;
+use crate::instruction::{JobKind, Key, Mode, Payload};
+use crate::jobs::{Job, JobEvent, JobReporter};
 use crate::report::{Failure, JobResult, Report};
-use crate::session::Session;
-use crate::session::link::ServerStream;
-use crate::wire;
 
 /// The delay between inspections of the machine to determine how far an interrupted job got.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);

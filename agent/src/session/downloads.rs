@@ -12,8 +12,8 @@ use tonic::Status;
 
 use super::link::{node_urls, tls};
 use super::{Agent, Session};
-use crate::artifact::{Chunks, FileSource};
-use crate::client;
+use crate::clients::connection;
+use crate::clients::files::{Chunks, FileSource};
 use crate::identity::Identity;
 
 struct Servers {
@@ -38,7 +38,8 @@ impl FileSource for Servers {
         let url = urls.get((self.first + server) % urls.len().max(1));
         let url = url.ok_or_else(|| Status::unavailable("the agent knows no server address"))?;
         let config = tls(&identity, &self.agent.keyring).map_err(|error| Status::unavailable(error.to_string()))?;
-        let channel = client::connect_server(url, config).await.map_err(|error| Status::unavailable(error.to_string()));
+        let channel =
+            connection::connect_server(url, config).await.map_err(|error| Status::unavailable(error.to_string()));
         let mut client = JoinServiceClient::new(channel?);
         let response = client.get_artifact_file(GetArtifactFileRequest { sha256: sha256.to_owned(), offset }).await?;
         let chunks = response.into_inner().map(move |chunk| {

@@ -19,16 +19,15 @@ use tokio::time::{Instant, sleep};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 
-use crate::client;
+use super::backoff::{backoff_delay, random_byte};
+use super::error::{Error, LinkError};
+use super::{Agent, wire};
+use crate::clients::connection;
 use crate::device_key::SignResult;
-use crate::error::{Error, LinkError};
 use crate::facts::Facts;
 use crate::identity::{Identity, IdentityKey};
-use crate::session::backoff::{backoff_delay, random_byte};
-use crate::session::lifecycle::Agent;
 use crate::settings::Token;
 use crate::url::ServerUrl;
-use crate::wire;
 
 /// The version of the enrolment protocol.
 const PROTOCOL: u32 = 2;
@@ -211,11 +210,11 @@ impl<'a> EnrolmentClient<'a> {
             .servers
             .get(at % self.servers.len().max(1))
             .ok_or_else(|| protocol_error("no server is configured"))?;
-        match client::connect_server(server, Arc::clone(&self.tls)).await {
+        match connection::connect_server(server, Arc::clone(&self.tls)).await {
             Ok(channel) => {
                 let outcome = self.run_exchange(channel, policy, None).await;
                 if matches!(outcome, Err(_) | Ok(EnrolmentOutcome::Refused(proto::Refused { retryable: true, .. }))) {
-                    client::deprioritise_address(server);
+                    connection::deprioritise_address(server);
                 }
                 outcome
             }
@@ -237,7 +236,7 @@ impl<'a> EnrolmentClient<'a> {
     /// The agent cannot check whether the server's certificate has expired, so it neither uses its
     /// enrolment token nor accepts a certificate.
     async fn report_wrong_clock(&self, server: &ServerUrl, day: String) -> Result<EnrolmentOutcome, LinkError> {
-        let channel = client::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
+        let channel = connection::connect_server(server, Arc::clone(&self.tls_at_any_time)).await?;
         self.run_exchange(channel, WaitPolicy::None, Some(day)).await.map(|_| EnrolmentOutcome::Pending)
     }
 
@@ -320,7 +319,7 @@ impl<'a> EnrolmentClient<'a> {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
             csr_der,
-            device_key: device.proof().map(crate::wire::device_key),
+            device_key: device.proof().map(wire::device_key),
             sealing_public_key: self.sealing_public_key.clone(),
             certificate: self.certificate.clone(),
             facts: Some(Facts { was_node, was_attempt, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),

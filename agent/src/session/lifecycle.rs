@@ -7,32 +7,17 @@ use muster_trust::Pin;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
+use super::error::{Error, Outcome};
+use super::journal::{Journal, JournalError, JournalFile};
+use super::state_lock::StateLock;
+use super::status::StatusFile;
+use super::{Agent, Session, SessionEnd, enrol};
 use crate::device_key::DeviceKey;
-use crate::error::{Error, Outcome};
 use crate::executor::Executor;
-use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
-use crate::journal::{Journal, JournalError, JournalFile};
-use crate::os_install::Installer;
-use crate::session::{Session, SessionEnd, enrol};
+use crate::jobs::os_install::Installer;
 use crate::settings::Settings;
-use crate::state_lock::StateLock;
-use crate::status::StatusFile;
 use crate::url::ServerUrl;
-
-/// The state that all sessions of one agent run share.
-#[derive(Clone)]
-pub(super) struct Agent {
-    pub(super) settings: Arc<Settings>,
-    pub(super) executor: Executor,
-    pub(super) keyring: Keyring,
-    pub(super) device_key: DeviceKey,
-    pub(super) facts: Facts,
-    /// The status shown on the local console.
-    pub(super) status: StatusFile,
-    /// A random ID for this run of the agent.
-    pub(super) instance: u64,
-}
 
 /// Runs the agent until `shutdown` is cancelled or, with `once`, until its node is Ready. Several
 /// agents may run in one process if each has its own state directory.

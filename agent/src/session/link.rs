@@ -4,6 +4,7 @@ mod server_order;
 
 use std::collections::VecDeque;
 use std::future::Future;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,23 +22,22 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use tracing::Instrument;
 
-use crate::client;
-use crate::clock::unix_ms;
-use crate::error::{Error, LinkError};
+use super::backoff::{backoff_delay, random_byte};
+use super::enrol::{EnrolmentClient, EnrolmentOutcome};
+use super::error::{Error, LinkError};
+use super::state_lock::StateLock;
+use super::{Agent, Session, wire};
+use crate::clients::connection;
 use crate::facts::Facts;
+use crate::host::clock::unix_ms;
 use crate::identity::{Identity, Keyring};
 use crate::instruction::Key;
 use crate::preflight::{JoinProgress, Preflight};
 use crate::report::{Report, clip};
-use crate::session::Session;
-use crate::session::backoff::{backoff_delay, random_byte};
-use crate::session::enrol::{EnrolmentClient, EnrolmentOutcome};
-use crate::session::lifecycle::Agent;
 use crate::settings::Settings;
-use crate::state_lock::StateLock;
 use crate::url::ServerUrl;
-use crate::wire;
 use server_order::ServerOrder;
+
 pub(super) use server_order::node_urls;
 
 /// The maximum number of messages queued for sending to a server. If the queue fills up, the agent
@@ -66,6 +66,8 @@ const LINE_BYTES_MAX: usize = 1024;
 /// The maximum number of job output lines that the agent buffers while disconnected. The most
 /// recent lines are kept.
 const BUFFERED_LINES_MAX: usize = 400;
+
+pub(super) const POSITION_FILE: &str = "log-position";
 
 /// A message received from the server.
 pub(super) enum Incoming {
@@ -289,10 +291,10 @@ impl Dial {
         let config = tls(&self.identity, keyring)?;
         let facts = self.agent.settings.refresh(facts.clone());
         let mut hello = hello(&facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
-        hello.log_position = super::rollback_detection::stored_position(&self.agent.settings.state_dir);
+        hello.log_position = stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
         Ok(Dialled {
-            link: link.inspect_err(|_| client::deprioritise_address(server)).map(|link| (link, preflight)),
+            link: link.inspect_err(|_| connection::deprioritise_address(server)).map(|link| (link, preflight)),
             identity,
         })
     }
@@ -345,7 +347,7 @@ async fn attach(
     hello: proto::Hello,
     identity: &Identity,
 ) -> Result<ServerStream, LinkError> {
-    let (channel, presented) = Box::pin(client::connect_and_identify(server, config)).await?;
+    let (channel, presented) = Box::pin(connection::connect_and_identify(server, config)).await?;
     let own = |error: &dyn std::fmt::Display| LinkError::Protocol(error.to_string());
     let peer = Peer::from_certificates(&presented).map_err(|error| own(&error))?;
     let next_root = successor(identity.pin().map_err(|error| own(&error))?, &presented);
@@ -390,4 +392,9 @@ pub(crate) async fn first_instruction(
         }
     }
     Err(Error::Unreachable { after: ATTACH_TIMEOUT, last })
+}
+
+/// Reads the last log position received from a server. Returns an empty vector if there is none.
+pub(super) fn stored_position(state_dir: &Path) -> Vec<u8> {
+    std::fs::read(state_dir.join(POSITION_FILE)).unwrap_or_default()
 }

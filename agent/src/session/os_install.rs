@@ -10,8 +10,8 @@ use tracing::Instrument;
 use super::Session;
 use crate::executor::Executor;
 use crate::instruction::JobKind;
-use crate::maintenance::reboot::request_reboot;
-use crate::os_install::{Installer, Stage};
+use crate::jobs::os_install::{Installer, Stage};
+use crate::jobs::reboot::request_reboot;
 use crate::preflight::JoinProgress;
 
 /// The delay before a reboot is requested again, if the machine is still running.

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Event, Session};
-use crate::clock::unix_ms;
+use crate::host::clock::unix_ms;
 use crate::preflight::Preflight;
 
 /// The minimum interval between readiness checks while etcd and the API server are ready.

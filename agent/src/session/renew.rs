@@ -11,12 +11,11 @@ use tokio_util::task::TaskTracker;
 use tonic::transport::Channel;
 use tracing::Instrument;
 
-use crate::clock::unix_ms;
+use super::backoff::random_byte;
+use super::link::ServerStream;
+use super::{Agent, Event, wire};
+use crate::host::clock::unix_ms;
 use crate::identity::{Identity, KeyError, RENEWAL_RETRY_DELAY, renew_at_ms};
-use crate::session::Event;
-use crate::session::backoff::random_byte;
-use crate::session::lifecycle::Agent;
-use crate::session::link::ServerStream;
 
 /// The schedule for renewing the agent's certificate.
 pub(super) struct Schedule {
@@ -114,7 +113,7 @@ async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Ident
         .sign(Subject::Renewal { certificate: &leaf, csr: &csr_der }, may_make)
         .await
         .proof()
-        .map(crate::wire::device_key);
+        .map(wire::device_key);
     agent.device_key.release();
     let request = RenewRequest { csr_der, generation: identity.generation, device_key };
     let answer = JoinServiceClient::new(channel)

@@ -1,23 +1,16 @@
 //! Helps servers detect a rollback of their data or a jump of their clock. For this, the agent
 //! reports the last Raft log position that it received, and its local time.
 
-use std::path::Path;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::Session;
-
-const POSITION_FILE: &str = "log-position";
+use super::link::{self, POSITION_FILE};
 
 /// The minimum interval at which the agent reports its time to a server. A server uses these
 /// reports to detect a jump of its own clock, and waits only 10 seconds for one.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Reads the last log position received from a server. Returns an empty vector if there is none.
-pub(super) fn stored_position(state_dir: &Path) -> Vec<u8> {
-    std::fs::read(state_dir.join(POSITION_FILE)).unwrap_or_default()
-}
 
 impl Session {
     /// Stores the Raft log position received from a server. The file is not fsynced, because the
@@ -31,7 +24,7 @@ impl Session {
     /// Sends this machine's time to the server if this is a control-plane node and a report is due.
     pub(super) fn report_clock(&mut self, now: Instant) {
         let is_due = !self.preflight.certificates.is_empty() && now >= self.clocks.clock_report_at;
-        if is_due && self.link.as_ref().is_some_and(super::ServerStream::send_clock) {
+        if is_due && self.link.as_ref().is_some_and(link::ServerStream::send_clock) {
             self.clocks.clock_report_at = now + CLOCK_INTERVAL;
         }
     }

@@ -4,8 +4,8 @@
 use tokio::time::Instant;
 
 use super::Session;
+use super::error::Error;
 use super::link::ServerStream;
-use crate::error::Error;
 use crate::instruction::Instruction;
 use crate::preflight::{self, Requirements};
 

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use crate::error::Error;
+use super::Session;
+use super::error::Error;
+use super::phase::Input;
 use crate::instruction::{JobKind, Key};
-use crate::phase::Input;
 use crate::report::JobResult;
-use crate::session::Session;
 
 /// The maximum time that a shutdown waits for a job. It exceeds the timeout of any single kubeadm
 /// or package manager call. `TimeoutStopSec` in `muster-agent.service` must be longer than this

@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::Instrument;
 
+use super::error::Error;
 use super::{Event, Session, renew};
-use crate::clock::unix_ms;
-use crate::error::Error;
 use crate::executor::Executor;
+use crate::host::clock::unix_ms;
 use crate::preflight::Preflight;
 
 /// The tick interval while the agent is busy or disconnected.

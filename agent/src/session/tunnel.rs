@@ -2,6 +2,8 @@
 //! one idle `Tunnel` gRPC call open. When the server requests a service, the agent relays a TCP
 //! connection to that service over the call.
 
+mod targets;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,11 +21,11 @@ use tonic::transport::Channel;
 use tracing::Instrument as _;
 
 use super::backoff::{backoff_delay, random_byte};
+use super::error::{Error, LinkError};
 use super::{Session, link};
-use crate::client;
-use crate::error::{Error, LinkError};
+use crate::clients::connection;
 use crate::executor::Executor;
-use crate::kubeadm::Kubeadm;
+use crate::jobs::kubeadm::Kubeadm;
 use crate::url::ServerUrl;
 
 /// The maximum number of connections that servers may tunnel through this agent at once. At this
@@ -146,11 +148,11 @@ impl Offer {
     /// a load balancer or a shared DNS name leads to a different server.
     async fn connect_to_attached(&self) -> Result<Channel, LinkError> {
         for _ in 0..DIALS_MAX {
-            let (channel, certificates) = client::connect_and_identify(&self.server, self.config.clone()).await?;
+            let (channel, certificates) = connection::connect_and_identify(&self.server, self.config.clone()).await?;
             if Peer::from_certificates(&certificates).is_ok_and(|peer| peer.spiffe.id() == self.server_id) {
                 return Ok(channel);
             }
-            client::deprioritise_address(&self.server);
+            connection::deprioritise_address(&self.server);
         }
         Err(LinkError::Protocol(format!("cannot open a tunnel to server {}: another server answered", self.server_id)))
     }

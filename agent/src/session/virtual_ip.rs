@@ -9,11 +9,11 @@ use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Event, Session};
-use crate::clock::unix_ms;
 use crate::executor::Executor;
+use crate::host::clock::unix_ms;
 use crate::instruction::{Instruction, JobKind};
+use crate::jobs::virtual_ip::{self, Desired};
 use crate::preflight::Preflight;
-use crate::virtual_ip::{self, Desired};
 
 /// The minimum interval between runs. It is slightly shorter than an idle agent's tick.
 const INTERVAL: Duration = Duration::from_secs(4);

@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use muster_agent::host::SharedHost;
+use muster_agent::clients::SharedHost;
 use muster_agent::{Error, Executor, FactSource, Injection, Outcome, Settings, Simulator, SimulatorOptions, Token};
 use muster_cluster::JobKind;
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServer;

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Mutex;
 
-use muster_agent::api::{Request, Response};
-use muster_agent::etcd::EtcdError;
+use muster_agent::clients::ClusterHost;
+use muster_agent::clients::api::{Request, Response};
+use muster_agent::clients::etcd::EtcdError;
 use muster_agent::host::{Call, Exit, Host, Machine, OnLine, Output};
 use muster_agent::report::{EtcdMembers, Failure};
 use muster_cluster::etcd::{EtcdReport, MemberReport};
@@ -85,7 +86,7 @@ impl Host for MachineInMemory {
         false
     }
     fn unix_ms(&self) -> u64 {
-        muster_agent::clock::unix_ms()
+        muster_agent::host::clock::unix_ms()
     }
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         let argument = call.arguments.first().map(String::as_str);
@@ -114,6 +115,11 @@ impl Host for MachineInMemory {
     fn has_critical_child(&self) -> bool {
         self.real.as_ref().is_some_and(Host::has_critical_child)
     }
+    async fn end_orphans(&self) {}
+}
+
+#[async_trait::async_trait]
+impl ClusterHost for MachineInMemory {
     async fn api_request(&self, _: &str, _: &Request) -> Result<Response, Failure> {
         let node = if self.is_never_ready { NODE.replace("True", "False") } else { NODE.to_owned() };
         Ok(Response { status: 200, body: node.into() })
@@ -121,7 +127,6 @@ impl Host for MachineInMemory {
     async fn etcd_report(&self) -> Result<EtcdReport, EtcdError> {
         Ok(EtcdReport { has_quorum: true, members: vec![MemberReport { name: "n1".into(), ..Default::default() }] })
     }
-    async fn end_orphans(&self) {}
     async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {
         Ok(EtcdMembers { members: Vec::new(), self_id: String::new() })
     }

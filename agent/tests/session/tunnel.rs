@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_agent::Settings;
+use muster_agent::clients::ClusterHost as _;
 use muster_agent::host::Host as _;
 use muster_cluster::etcd::EtcdReport;
 use muster_proto::join::v1::{Outcome, TunnelTarget};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, bail};
-use muster_agent::client::connect_server;
+use muster_agent::clients::connection::connect_server;
 use muster_proto::Connector;
 use muster_proto::enrolment::v1::Issued;
 use muster_proto::join::v1::agent_message::Message as Outgoing;

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use muster_agent::client::connect;
+use muster_agent::clients::connection::connect;
 use muster_dial::ReservedPort;
 use muster_tests::eventually_async;
 use rustls::ClientConfig;

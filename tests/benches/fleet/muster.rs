@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use muster_agent::client::connect;
+use muster_agent::clients::connection::connect;
 use muster_proto::AdminClient;
 use muster_proto::admin::v1::{CreateTokenRequest, NodeRequest};
 use muster_tests::raw::{self, Listener};

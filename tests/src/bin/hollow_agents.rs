@@ -12,8 +12,9 @@ use anyhow::Result;
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use clap::Parser;
-use muster_agent::api::{KUBELET, Request, Response};
-use muster_agent::etcd::EtcdError;
+use muster_agent::clients::ClusterHost;
+use muster_agent::clients::api::{KUBELET, Request, Response};
+use muster_agent::clients::etcd::EtcdError;
 use muster_agent::host::{Call, Exit, Host, OnLine, Output};
 use muster_agent::report::{EtcdMembers, Failure};
 use muster_agent::{Executor, FactSource, Facts, ServerUrl, Settings};
@@ -109,11 +110,6 @@ impl Host for HollowMachine {
         Ok(["pause", "kube-proxy"].map(|name| format!("registry.k8s.io/{name}:{}", self.version)).into())
     }
 
-    async fn api_request(&self, _: &str, _: &Request) -> Result<Response, Failure> {
-        let node = json!({ "status": { "conditions": [{ "type": "Ready", "status": "True" }] } });
-        Ok(Response { status: 200, body: node.to_string().into_bytes() })
-    }
-
     fn has_program(&self, program: &str) -> bool {
         ["kubeadm", "kubelet", "containerd"].contains(&program)
     }
@@ -123,7 +119,7 @@ impl Host for HollowMachine {
     }
 
     fn unix_ms(&self) -> u64 {
-        muster_agent::clock::unix_ms()
+        muster_agent::host::clock::unix_ms()
     }
 
     async fn run(&self, call: Call, _: OnLine<'_>) -> io::Result<Output> {
@@ -139,6 +135,14 @@ impl Host for HollowMachine {
     }
 
     async fn end_orphans(&self) {}
+}
+
+#[async_trait]
+impl ClusterHost for HollowMachine {
+    async fn api_request(&self, _: &str, _: &Request) -> Result<Response, Failure> {
+        let node = json!({ "status": { "conditions": [{ "type": "Ready", "status": "True" }] } });
+        Ok(Response { status: 200, body: node.to_string().into_bytes() })
+    }
 
     async fn etcd_members(&self, _: bool) -> Result<EtcdMembers, EtcdError> {
         Err(EtcdError::Unreachable("a worker has no etcd".to_owned()))

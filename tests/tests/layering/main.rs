@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod agent;
 mod connections;
 mod graph;
 mod rust;
@@ -121,14 +122,10 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("server/src/peers", "tonic's service and client; the one form of questions in peers/rpc.rs"),
     ("server/src/telemetry/grpc.rs", "reads the names of RPCs from the descriptors"),
     ("server/src/telemetry/traces.rs", "makes tonic's channel"),
-    ("agent/src/wire", "conversions"),
-    ("agent/src/session", "tonic's client"),
+    ("agent/src/session", "tonic's client, conversions, and the targets of tunnels"),
     ("agent/src/host/sockets.rs", "the one call of the container runtime's API"),
-    ("agent/src/client", "creates tonic's channel"),
-    ("agent/src/etcd_backup/upload.rs", "uploads snapshots"),
-    ("agent/src/etcd_backup/download.rs", "downloads snapshots"),
-    ("agent/src/etcd.rs", "the calls of etcd's own API"),
-    ("agent/src/kubeadm/tunnel_targets.rs", "maps the targets of tunnels to local addresses"),
+    ("agent/src/clients/", "tonic's channel, uploads, and the calls of etcd's own API"),
+    ("agent/src/jobs/etcd_backup/download.rs", "downloads snapshots"),
     ("server/src/kubernetes/etcd/", "etcd's own API, and the targets of tunnels to it"),
     ("server/src/kubernetes/route.rs", "opens tunnels"),
     ("server/src/kubernetes/access.rs", "names the tunnel target of an API server"),

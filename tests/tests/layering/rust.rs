@@ -152,6 +152,12 @@ pub(crate) fn paths_used(code: &str, root: &str) -> BTreeSet<String> {
     uses.filter_map(|at| code[at + root.len()..].strip_prefix("::")).flat_map(expand).collect()
 }
 
+/// Like [`paths_used`], but ignores `root` in the middle of a path. `root` is a child module's name.
+pub(crate) fn paths_from(code: &str, root: &str) -> BTreeSet<String> {
+    let starts = words(code, root).filter(|at| !code[..*at].ends_with("::"));
+    starts.filter_map(|at| code[at + root.len()..].strip_prefix("::")).flat_map(expand).collect()
+}
+
 /// Expands the path or `use` tree at the start of `code`.
 fn expand(code: &str) -> Vec<String> {
     let code = code.trim_start();

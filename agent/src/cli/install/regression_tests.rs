@@ -1,6 +1,9 @@
 //! Regression tests for real distributions: `install` either sets up a working service or writes
 //! nothing.
 
+use std::os::unix::fs::symlink;
+use std::{fs, io};
+
 use super::tests::mk_args;
 use super::*;
 use crate::host::Volume;
@@ -36,7 +39,7 @@ fn install_on(parts: &[&str], more: &[&str]) -> Result<String, String> {
             assert_eq!(fs::read_to_string(system.resolve(start)).unwrap(), "the agent");
             Ok(start.to_owned())
         }
-        Err(InstallError::Unsupported(why)) => {
+        Err(InstallError::Target(ServiceError::Unsupported(why))) => {
             assert_eq!(listing(), before, "something was written before: {why}");
             Err(why)
         }
@@ -87,7 +90,7 @@ fn install_either_succeeds_or_writes_nothing_on_each_linux_distribution() {
 #[test]
 fn install_rejects_an_os_image_built_for_another_cpu_architecture() {
     let (root, program) = (tempfile::tempdir().unwrap(), std::env::current_exe().unwrap());
-    let system = System { root: root.path(), program: &program, volume: &crate::host::volume };
+    let system = System { root: root.path(), program: &program, volume: &host::volume };
     let mut head = [0; 20];
     io::Read::read_exact(&mut fs::File::open(&program).unwrap(), &mut head).unwrap();
     fs::create_dir(root.path().join("bin")).unwrap();

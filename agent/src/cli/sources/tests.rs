@@ -1,7 +1,7 @@
 use clap::Parser;
 
-use super::super::{Cli, Command};
 use super::*;
+use crate::cli::{Cli, Command};
 
 const PIN_A: &str = "sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 const PIN_B: &str = "sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";

@@ -286,7 +286,7 @@ impl Service {
             node.preflights.extend(hello.preflight);
             world.urls.clone()
         });
-        let server_unix_ms = muster_agent::clock::unix_ms();
+        let server_unix_ms = muster_agent::host::clock::unix_ms();
         send(outgoing, ServerPayload::Welcome(join::Welcome { server_unix_ms, node_urls, ..join::Welcome::default() }))
             .await?;
         let mut changed = self.shared.changed.subscribe();

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_agent::Kubeadm;
-use muster_agent::client::kubelet_signer::KubeletSigner;
-use muster_agent::executor::{Job, JobEvent, JobReporter};
-use muster_agent::instruction::{Instruction, JobKind, Key, Payload, PayloadFile};
-use muster_agent::journal::Journal;
-use muster_agent::phase::{Action, Decider, Input, Mode};
+use muster_agent::clients::kubelet_signer::KubeletSigner;
+use muster_agent::instruction::{Instruction, JobKind, Key, Mode, Payload, PayloadFile};
+use muster_agent::jobs::{Job, JobEvent, JobReporter};
 use muster_agent::report::Report;
+use muster_agent::session::journal::Journal;
+use muster_agent::session::phase::{Action, Decider, Input};
 use muster_cluster::job::RESUME_CONFIG;
 use muster_state::command::IssueKubeletCertificate;
 use muster_state::{Digest, NodeId};
@@ -103,7 +103,7 @@ impl Agent {
         }
         let current = instruction::for_node(&model.lock().world.state, &id).unwrap();
         let mut received: Instruction =
-            muster_agent::wire::instruction(join::wire::render(&current, revision)).unwrap();
+            muster_agent::session::wire::instruction(join::wire::render(&current, revision)).unwrap();
         // Only the steps of a join are modelled.
         received.steps.retain(|step| step.kind.is_step());
         self.process().executor.require(received.requirements.as_deref().cloned());
@@ -189,7 +189,7 @@ impl Agent {
     /// machine rejects it.
     fn send(&self, report: Report) -> Input {
         let acknowledged = Input::Acknowledged(report.sequence);
-        let command = report::parse(self.machine.node(), muster_agent::wire::report(report)).unwrap();
+        let command = report::parse(self.machine.node(), muster_agent::session::wire::report(report)).unwrap();
         let world = &mut self.machine.model.lock().world;
         drop(world.state.apply_command(world.now_ms, command));
         acknowledged

@@ -4,8 +4,9 @@ use std::io;
 use std::time::Duration;
 
 use muster_agent::Cause;
-use muster_agent::api::{Request, Response};
-use muster_agent::etcd::EtcdError;
+use muster_agent::clients::ClusterHost;
+use muster_agent::clients::api::{Request, Response};
+use muster_agent::clients::etcd::EtcdError;
 use muster_agent::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output};
 use muster_agent::report::{EtcdMembers, Failure};
 use tokio::time::sleep;
@@ -257,6 +258,13 @@ impl Host for Machine {
         };
         Ok(Output { exit: Exit::Code(Some(code)), stdout: vec![line.clone()], lines: vec![line] })
     }
+    async fn end_orphans(&self) {
+        self.model.lock().machine(self.at).kubeadm.take().iter().for_each(tokio::task::AbortHandle::abort);
+    }
+}
+
+#[async_trait::async_trait]
+impl ClusterHost for Machine {
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
         let model = self.model.lock();
         if !model.reaches_quorum(self.at) || !model.machines[&self.at].has(kubeconfig) {
@@ -265,9 +273,6 @@ impl Host for Machine {
         let is_found = request.path == "/readyz" || model.node_is_ready(self.at);
         let (status, body) = if is_found { (200, READY_NODE) } else { (404, r#"{"reason":"NotFound"}"#) };
         Ok(Response { status, body: body.into() })
-    }
-    async fn end_orphans(&self) {
-        self.model.lock().machine(self.at).kubeadm.take().iter().for_each(tokio::task::AbortHandle::abort);
     }
     async fn etcd_members(&self, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
         let model = self.model.lock();

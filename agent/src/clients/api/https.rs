@@ -1,0 +1,96 @@
+//! A minimal HTTP/2 client for the Kubernetes API, built on the libraries that the gRPC clients
+//! already link.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt as _, Full, Limited};
+use muster_cluster::Cause;
+use rustls_pki_types::ServerName;
+use tokio::time::timeout;
+use tonic::body::Body;
+use tonic::codegen::{Bytes, Service as _, StdError, http};
+use tonic::transport::Channel;
+
+use super::kubeconfig::Kubeconfig;
+use super::{Request, Response};
+use crate::clients::connection;
+use crate::host::Host;
+use crate::report::Failure;
+
+/// The timeout of a request, including the connection.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// A name that kubeadm puts into the certificate of every API server.
+const SERVICE_NAME: &str = "kubernetes";
+/// The maximum response size in bytes. By default, etcd stores no object larger than 1.5 MiB.
+pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
+
+/// Sends a request to the Kubernetes API, implementing [`Host::api_request`]. Rereads `kubeconfig`
+/// on every call, because its certificates may have been renewed.
+pub(crate) async fn send(host: &dyn Host, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
+    send_with(host, kubeconfig, None, request).await
+}
+
+/// Sends a request with the credentials of `kubeconfig` to the API server at `address`
+/// (`HOST:PORT`), instead of the kubeconfig's server.
+pub(crate) async fn send_to(
+    host: &dyn Host,
+    kubeconfig: &str,
+    address: &str,
+    request: &Request,
+) -> Result<Response, Failure> {
+    send_with(host, kubeconfig, Some(address), request).await
+}
+
+async fn send_with(
+    host: &dyn Host,
+    kubeconfig: &str,
+    address: Option<&str>,
+    request: &Request,
+) -> Result<Response, Failure> {
+    let invalid = |why: String| Failure::untouched(Cause::InvalidConfiguration, why);
+    let config = Kubeconfig::read(host, kubeconfig).map_err(invalid)?;
+    let name = ServerName::try_from(address.map_or(config.server_name(), |_| SERVICE_NAME).to_owned());
+    let name = name.map_err(|_| invalid(format!("{kubeconfig} has an invalid server name")))?;
+    let address = address.map_or_else(|| config.address(), str::to_owned);
+    let tls = Arc::new(config.tls_config().map_err(invalid)?);
+    let attempt = async {
+        let channel = connection::connect(&address, name, tls).await.map_err(|error| error.to_string())?;
+        exchange(channel, request).await.map_err(|error| {
+            // tonic's own text is only "transport error".
+            let causes = std::iter::successors(Some(&*error as &dyn std::error::Error), |error| error.source());
+            format!("{address}: {}", causes.last().map(ToString::to_string).unwrap_or_default())
+        })
+    };
+    let response = timeout(TIMEOUT, Box::pin(attempt)).await;
+    let response = response.unwrap_or_else(|_| Err(format!("{address}: no response within {} s", TIMEOUT.as_secs())));
+    response
+        .map_err(|why| Failure::untouched(Cause::ApiServerUnreachable, format!("cannot reach the API server: {why}")))
+}
+
+async fn exchange(mut channel: Channel, request: &Request) -> Result<Response, StdError> {
+    let is_watch = request.is_watch();
+    let mut builder = http::Request::builder()
+        .method(request.method.clone())
+        .uri(&request.path)
+        .header(http::header::ACCEPT, "application/json, */*")
+        .header(http::header::USER_AGENT, concat!("muster-agent/", env!("CARGO_PKG_VERSION")));
+    if !request.body.is_empty() {
+        builder = builder.header(http::header::CONTENT_TYPE, "application/merge-patch+json");
+    }
+    let request = builder.body(Body::new(Full::new(Bytes::from(request.body.clone()))))?;
+    poll_fn(|context| channel.poll_ready(context)).await?;
+    let response = channel.call(request).await?;
+    let status = response.status().as_u16();
+    let (mut frames, mut body) = (Limited::new(response.into_body(), RESPONSE_BYTES_MAX), Vec::new());
+    while let Some(frame) = frames.frame().await {
+        body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+        // Each event of a watch is one line of JSON.
+        if is_watch && let Some(end) = body.iter().position(|byte| *byte == b'\n') {
+            body.truncate(end);
+            break;
+        }
+    }
+    Ok(Response { status, body })
+}

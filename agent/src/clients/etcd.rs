@@ -1,0 +1,287 @@
+//! The agent's etcd client: member lists, member removal, status and snapshots.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use muster_cluster::etcd::{EtcdReport, MemberReport};
+use muster_proto::etcd::cluster_client::ClusterClient;
+use muster_proto::etcd::kv_client::KvClient;
+use muster_proto::etcd::maintenance_client::MaintenanceClient;
+use muster_proto::etcd::{
+    AlarmRequest, CompactionRequest, DefragmentRequest, Member, MemberListRequest, MemberListResponse,
+    MemberRemoveRequest, MoveLeaderRequest, SnapshotRequest, StatusRequest,
+};
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::timeout;
+use tonic::transport::Channel;
+
+use super::addresses::etcd_address;
+use super::connection;
+use crate::host::Host;
+use crate::report::{EtcdMember, EtcdMembers};
+
+const CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
+const CERTIFICATE: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.crt";
+const KEY: &str = "/etc/kubernetes/pki/etcd/healthcheck-client.key";
+
+/// The request timeout. A local etcd responds within milliseconds, except during an election.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for a status request to one etcd member. It must be short enough for
+/// [`Host::etcd_report`] to finish within 8 seconds.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(2500);
+
+/// The timeout for compacting and defragmenting a database of several GB.
+const DEFRAGMENT_TIMEOUT: Duration = Duration::from_secs(10 * 60);
+/// The values of etcd's enums `AlarmAction` and `AlarmType` (api/etcdserverpb/rpc.proto).
+const ALARM_GET: i32 = 0;
+const ALARM_DEACTIVATE: i32 = 2;
+const ALARM_NO_SPACE: i32 = 1;
+
+/// An error while querying etcd.
+#[derive(Debug, thiserror::Error)]
+pub enum EtcdError {
+    /// An etcd certificate or key cannot be read, usually because this machine is not a
+    /// control-plane node with a local etcd.
+    #[error("cannot read {path}: {source}")]
+    Files {
+        /// The path of the certificate or key file.
+        path: &'static str,
+        /// The underlying I/O error.
+        source: io::Error,
+    },
+    /// The etcd certificates exist but are invalid.
+    #[error("the etcd certificates of this machine cannot be used: {0}")]
+    Certificates(String),
+    /// The local etcd member does not respond.
+    #[error("the local etcd does not answer: {0}")]
+    Unreachable(String),
+    /// A request to a remote etcd member failed or timed out.
+    #[error("{0}")]
+    Request(String),
+}
+
+/// Lists the etcd members through the local etcd of `host`. If `linearizable` is set, the request
+/// succeeds only if etcd has a quorum.
+///
+/// # Errors
+/// Returns an [`EtcdError`] if the client certificates are unusable or etcd does not respond.
+pub async fn list_members(host: &dyn Host, linearizable: bool) -> Result<EtcdMembers, EtcdError> {
+    request_member_list(host, linearizable).await.map(members)
+}
+
+/// Lists the members through the etcd at `endpoint` (`HOST:PORT`), with a linearizable read.
+pub(crate) async fn list_members_at(host: &dyn Host, endpoint: &str) -> Result<EtcdMembers, EtcdError> {
+    let list = |mut client: ClusterClient<Channel>| async move {
+        client.member_list(MemberListRequest { linearizable: true }).await
+    };
+    request(endpoint, Arc::new(tls(host)?), list).await.map(members).map_err(EtcdError::Request)
+}
+
+/// Removes the member with this hexadecimal ID through the etcd at `endpoint`.
+pub(crate) async fn remove_member(host: &dyn Host, endpoint: &str, id: &str) -> Result<(), EtcdError> {
+    let id = u64::from_str_radix(id, 16).map_err(|_| EtcdError::Request(format!("invalid member ID {id:?}")))?;
+    let remove =
+        |mut client: ClusterClient<Channel>| async move { client.member_remove(MemberRemoveRequest { id }).await };
+    request(endpoint, Arc::new(tls(host)?), remove).await.map(drop).map_err(EtcdError::Request)
+}
+
+/// Transfers leadership from the local member to a healthy voter. Implements
+/// [`Host::move_etcd_leader`].
+pub(crate) async fn move_leader(host: &dyn Host) -> Result<Option<String>, EtcdError> {
+    let config = Arc::new(tls(host)?);
+    let query = async {
+        let mut client = MaintenanceClient::new(connect(&etcd_address(host), config).await?);
+        let status = client.status(StatusRequest {}).await.map_err(|status| status.message().to_owned())?;
+        Ok((client, status.into_inner()))
+    };
+    let answer = timeout(REQUEST_TIMEOUT, Box::pin(query)).await.unwrap_or_else(|_| Err("no answer".to_owned()));
+    let (mut client, status) = answer.map_err(EtcdError::Unreachable)?;
+    if status.member_id() != Some(status.leader) {
+        return Ok(None);
+    }
+    let mut problem = "no other voter is healthy".to_owned();
+    let members = request_member_list(host, false).await?.members;
+    for member in members.into_iter().filter(|member| !member.is_learner && member.id != status.leader) {
+        let address = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).unwrap_or_default();
+        if list_members_at(host, address).await.is_err() {
+            continue;
+        }
+        match timeout(REQUEST_TIMEOUT, Box::pin(client.move_leader(MoveLeaderRequest { target_id: member.id }))).await {
+            Ok(Ok(_)) => return Ok(Some(member.name)),
+            Ok(Err(status)) => status.message().clone_into(&mut problem),
+            Err(_) => problem = format!("{} did not take over", member.name),
+        }
+    }
+    Err(EtcdError::Request(problem))
+}
+
+async fn connect(endpoint: &str, config: Arc<ClientConfig>) -> Result<Channel, String> {
+    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host).trim_matches(['[', ']']);
+    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
+    connection::connect(endpoint, name, config).await.map_err(|error| error.to_string())
+}
+
+/// Connects to `endpoint` and makes one request, within [`REQUEST_TIMEOUT`].
+async fn request<T, F>(
+    endpoint: &str,
+    config: Arc<ClientConfig>,
+    call: impl FnOnce(ClusterClient<Channel>) -> F,
+) -> Result<T, String>
+where
+    F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
+{
+    let exchange = async {
+        let channel = connect(endpoint, config).await?;
+        let response = call(ClusterClient::new(channel)).await.map_err(|status| status.message().to_owned())?;
+        Ok(response.into_inner())
+    };
+    timeout(REQUEST_TIMEOUT, Box::pin(exchange))
+        .await
+        .unwrap_or_else(|_| Err(format!("no answer within {} s", REQUEST_TIMEOUT.as_secs())))
+}
+
+async fn request_member_list(host: &dyn Host, linearizable: bool) -> Result<MemberListResponse, EtcdError> {
+    let list = |mut client: ClusterClient<Channel>| async move {
+        client.member_list(MemberListRequest { linearizable }).await
+    };
+    request(&etcd_address(host), Arc::new(tls(host)?), list).await.map_err(EtcdError::Unreachable)
+}
+
+/// Returns the names of the other voting members that cannot serve a linearizable read. Each member
+/// is queried directly.
+///
+/// # Errors
+/// Fails if the client certificates are unusable, or the local member is down or has no quorum.
+pub(crate) async fn unhealthy_voters(host: &dyn Host) -> Result<Vec<String>, EtcdError> {
+    let own = request_member_list(host, true).await.map_err(|error| match error {
+        EtcdError::Unreachable(_) => EtcdError::Unreachable("it is not running or has no quorum".to_owned()),
+        other => other,
+    })?;
+    let own_id = own.header.map(|header| header.member_id);
+    let mut silent = Vec::new();
+    for member in own.members.into_iter().filter(|member| !member.is_learner && Some(member.id) != own_id) {
+        let address = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).unwrap_or_default();
+        if list_members_at(host, address).await.is_err() {
+            silent.push(member.name);
+        }
+    }
+    Ok(silent)
+}
+
+/// Lists the etcd members and queries the status of each. Implements [`Host::etcd_report`].
+pub(crate) async fn report(host: &dyn Host) -> Result<EtcdReport, EtcdError> {
+    let config = Arc::new(tls(host)?);
+    // Run both reads concurrently: without a quorum, the linearizable read blocks until its
+    // timeout.
+    let (linearizable, local) = tokio::join!(request_member_list(host, true), request_member_list(host, false));
+    let (has_quorum, local_address) = (linearizable.is_ok(), etcd_address(host));
+    let list = linearizable.or(local)?;
+    let local_id = list.header.map(|header| header.member_id);
+    let members = list.members.into_iter().map(|member| {
+        let advertised = member.client_ur_ls.first().and_then(|url| url.strip_prefix("https://")).map(str::to_owned);
+        let address = if Some(member.id) == local_id { Some(local_address.clone()) } else { advertised };
+        member_report(member, address, config.clone())
+    });
+    Ok(EtcdReport { has_quorum, members: join_all(members).await })
+}
+
+/// Returns the revision of the local member. Implements [`Host::etcd_revision`].
+pub(crate) async fn revision(host: &dyn Host) -> Result<u64, EtcdError> {
+    let config = Arc::new(tls(host)?);
+    let query = async {
+        let mut client = MaintenanceClient::new(connect(&etcd_address(host), config).await?);
+        let status = client.status(StatusRequest {}).await.map_err(|status| status.message().to_owned())?;
+        let revision = status.into_inner().header.and_then(|header| header.revision.try_into().ok());
+        revision.ok_or_else(|| "its status has no revision".to_owned())
+    };
+    let answer = timeout(REQUEST_TIMEOUT, Box::pin(query)).await;
+    answer.unwrap_or_else(|_| Err("the status request timed out".to_owned())).map_err(EtcdError::Unreachable)
+}
+
+/// Compacts and defragments the local member, and disarms all `NOSPACE` alarms. Implements
+/// [`Host::clear_etcd_no_space`].
+pub(crate) async fn clear_no_space(host: &dyn Host) -> Result<(), EtcdError> {
+    let (config, revision) = (Arc::new(tls(host)?), revision(host).await?.try_into().unwrap_or(i64::MAX));
+    let refused = |status: tonic::Status| status.message().to_owned();
+    let work = async {
+        let channel = connect(&etcd_address(host), config).await?;
+        // After a restore, etcd compacts in the background. It rejects a compaction at the same
+        // revision, but only once that one has finished.
+        match KvClient::new(channel.clone()).compact(CompactionRequest { revision, physical: true }).await {
+            Err(status) if status.code() != tonic::Code::OutOfRange => return Err(refused(status)),
+            _ => {}
+        }
+        let mut client = MaintenanceClient::new(channel);
+        client.defragment(DefragmentRequest {}).await.map_err(refused)?;
+        // An alarm from a snapshot names a member of the old cluster.
+        let list = AlarmRequest { action: ALARM_GET, member_id: 0, alarm: ALARM_NO_SPACE };
+        for raised in client.alarm(list).await.map_err(refused)?.into_inner().alarms {
+            let disarm = AlarmRequest { action: ALARM_DEACTIVATE, member_id: raised.member_id, ..list };
+            client.alarm(disarm).await.map_err(refused)?;
+        }
+        Ok(())
+    };
+    let outcome = timeout(DEFRAGMENT_TIMEOUT, Box::pin(work)).await;
+    outcome.unwrap_or_else(|_| Err("the defragmentation timed out".to_owned())).map_err(EtcdError::Request)
+}
+
+/// Returns an active alarm that any member reports, such as `NOSPACE`.
+pub(crate) fn alarm(report: &EtcdReport) -> Option<&String> {
+    report.members.iter().find_map(|member| member.status.as_ref()?.alarms.first())
+}
+
+async fn member_report(member: Member, address: Option<String>, config: Arc<ClientConfig>) -> MemberReport {
+    let query = async {
+        let channel = connect(&address?, config).await.ok()?;
+        MaintenanceClient::new(channel).status(StatusRequest {}).await.ok()
+    };
+    let status = timeout(STATUS_TIMEOUT, Box::pin(query)).await.ok().flatten();
+    member.into_report(status.as_ref().map(tonic::Response::get_ref))
+}
+
+/// Streams a snapshot of the local etcd of `host` into `file`.
+///
+/// # Errors
+/// Returns a message if etcd fails, the snapshot exceeds `bytes_max`, or the file cannot be
+/// written.
+pub(crate) async fn snapshot(host: &dyn Host, file: &mut tokio::fs::File, bytes_max: u64) -> Result<(), String> {
+    let config = Arc::new(tls(host).map_err(|error| error.to_string())?);
+    let channel = connect(&etcd_address(host), config).await?;
+    let refused = |status: tonic::Status| format!("etcd snapshot request failed: {}", status.message());
+    let unwritten = |error: io::Error| format!("cannot write the snapshot to the agent's state directory: {error}");
+    let mut client = MaintenanceClient::new(channel);
+    let (mut pieces, mut bytes) = (client.snapshot(SnapshotRequest {}).await.map_err(refused)?.into_inner(), 0);
+    while let Some(piece) = pieces.message().await.map_err(refused)? {
+        bytes += piece.blob.len() as u64;
+        let total = piece.remaining_bytes.saturating_add(bytes);
+        if total > bytes_max {
+            return Err(format!(
+                "the snapshot needs {total} bytes, but only {bytes_max} are available in the agent's state directory"
+            ));
+        }
+        file.write_all(&piece.blob).await.map_err(unwritten)?;
+    }
+    file.flush().await.map_err(unwritten)
+}
+
+fn tls(host: &dyn Host) -> Result<ClientConfig, EtcdError> {
+    let read = |path: &'static str| host.read(path).map_err(|source| EtcdError::Files { path, source });
+    connection::mutual_tls(&read(CA)?, &read(CERTIFICATE)?, &read(KEY)?).map_err(EtcdError::Certificates)
+}
+
+fn members(answer: MemberListResponse) -> EtcdMembers {
+    let member = |member: Member| EtcdMember {
+        id: format!("{:x}", member.id),
+        name: member.name,
+        peer_urls: member.peer_ur_ls,
+        learner: member.is_learner,
+    };
+    EtcdMembers {
+        members: answer.members.into_iter().map(member).collect(),
+        self_id: answer.header.map(|header| format!("{:x}", header.member_id)).unwrap_or_default(),
+    }
+}

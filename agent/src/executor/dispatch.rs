@@ -1,0 +1,94 @@
+//! Passes each job on a real machine to its feature, and cleans up after an earlier run of the agent.
+
+use crate::instruction::JobKind;
+use crate::jobs::kubeadm::{Kubeadm, kubelet_certificate};
+use crate::jobs::virtual_ip::{self, preflight};
+use crate::jobs::{Job, JobReporter, etcd_backup, os_install, reboot, update};
+use crate::report::JobResult;
+
+impl Kubeadm {
+    /// Executes `job`, reporting progress to `reporter`. Cleans up after a partially failed join.
+    pub async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
+        drop(self.prefetching.lock().await);
+        let (host, kind) = (self.host.as_ref(), job.kind);
+        if kind.begins_join() || kind == JobKind::Restore {
+            virtual_ip::allow(host);
+        }
+        let outcome = Box::pin(self.dispatch(job, reporter)).await;
+        // A snapshot runs beside other jobs. A reboot job is stopped when the machine shuts down.
+        let is_concurrent = kind.is_read_only() || kind == JobKind::TakeSnapshot;
+        if !(is_concurrent || (kind == JobKind::Reboot && outcome == JobResult::Stopped)) {
+            virtual_ip::resume(host);
+        }
+        outcome
+    }
+
+    async fn dispatch(&self, job: Job, reporter: &JobReporter) -> JobResult {
+        match job.kind {
+            JobKind::Init
+            | JobKind::JoinPrepare
+            | JobKind::JoinEtcd
+            | JobKind::JoinFinish
+            | JobKind::JoinWhole
+            | JobKind::JoinWorker => Box::pin(self.join(&job, reporter)).await,
+            JobKind::WaitReady => self.wait_ready(&job, reporter).await,
+            JobKind::Reset => Box::pin(self.reset_on_demand(&job, reporter)).await,
+            JobKind::ReconcileControlPlane => Box::pin(self.repair_cas(&job, reporter)).await,
+            JobKind::LeaveControlPlane => Box::pin(self.leave_control_plane(&job, reporter)).await,
+            JobKind::Decommission => Box::pin(self.decommission(&job, reporter)).await,
+            JobKind::CheckVirtualIp => preflight::run_job(self.host.as_ref(), &job).await,
+            JobKind::InstallOs => Box::pin(os_install::run(self, &job, reporter)).await,
+            JobKind::Inspect => self.inspect(reporter).await,
+            JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
+            JobKind::TakeSnapshot => {
+                etcd_backup::take(etcd_backup::Source::Host(self.host.as_ref()), &job, reporter).await
+            }
+            JobKind::Adopt => Box::pin(self.adopt(&job, reporter)).await,
+            JobKind::PrepareRestore | JobKind::StopControlPlane | JobKind::Restore => {
+                self.restore(&job, reporter).await
+            }
+            JobKind::DiscardRestore => Box::pin(self.discard_restore(&job, reporter)).await,
+            JobKind::RestartKubelet => self.register_again(&job).await,
+            JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
+            JobKind::InstallSoftware
+            | JobKind::CheckUpdate
+            | JobKind::PrepareUpdate
+            | JobKind::UpgradeEtcd
+            | JobKind::UpdateControlPlane
+            | JobKind::UpdateKubeconfigs
+            | JobKind::RepairControlPlane
+            | JobKind::UpdateKubelet => Box::pin(self.upgrade(&job, reporter)).await,
+        }
+    }
+
+    /// Terminates processes orphaned by an earlier agent run and repairs files left half-written by
+    /// a power loss.
+    pub async fn take_over(&self) {
+        self.host.end_orphans().await;
+        virtual_ip::resume(self.host.as_ref());
+        match kubelet_certificate::repair(self.host.as_ref()) {
+            Ok(None) => {}
+            Ok(Some(repaired)) => {
+                tracing::warn!("the kubelet's certificate was empty or half written, as after a power cut: {repaired}");
+            }
+            Err(error) => tracing::error!(%error, "the kubelet's certificate is invalid and could not be repaired"),
+        }
+        match kubelet_certificate::remove_empty_serving_certificate(self.host.as_ref()) {
+            Ok(false) => {}
+            Ok(true) => {
+                tracing::warn!("deleted the kubelet's empty serving certificate; the kubelet generates a new one")
+            }
+            Err(error) => tracing::error!(%error, "cannot delete the kubelet's empty serving certificate"),
+        }
+        if self.host.exists("/etc/kubernetes/kubelet.conf")
+            && let Err(error) = kubelet_certificate::enable_rotation(self.host.as_ref())
+        {
+            tracing::error!(%error, "the kubelet's certificate is not a symlink, so the kubelet cannot renew it");
+        }
+        update::take_over(self.host.as_ref()).await;
+        self.drift.allow_rendering();
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,108 @@
+//! The applied configuration of a simulated machine.
+
+use std::sync::{MutexGuard, PoisonError};
+
+use muster_cluster::Cause;
+use muster_cluster::configuration::encryption::{Encryption, KeyFingerprint};
+use muster_cluster::configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange, NodeConfiguration};
+use muster_common::files;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::Simulator;
+use crate::instruction::JobKind;
+use crate::jobs::configuration::manifest;
+use crate::jobs::{Job, JobReporter};
+use crate::preflight::Preflight;
+use crate::report::Failure;
+
+/// The file extension for a simulated machine's applied configuration. The file is stored next to
+/// the one that holds the machine's component versions.
+const EXTENSION: &str = "configuration";
+
+/// Parses the JSON file at `path` in the job's payload.
+fn from_payload<T: DeserializeOwned>(job: &Job, path: &str) -> Option<T> {
+    serde_json::from_slice(&job.payload.files.iter().find(|file| file.path == path)?.content).ok()
+}
+
+/// What a simulated machine runs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Applied {
+    node: NodeConfiguration,
+    encryption_keys: Vec<KeyFingerprint>,
+}
+
+/// Returns the keys of the encryption configuration in the job's payload, if it has one.
+fn encryption_keys(job: &Job) -> Vec<KeyFingerprint> {
+    let documents = job.payload.files.iter().map(|file| manifest::parse(&String::from_utf8_lossy(&file.content)));
+    documents.filter_map(|it| Encryption::parse(&it).ok()).flat_map(|it| it.fingerprints()).collect()
+}
+
+impl Simulator {
+    /// Returns the simulated machine's applied configuration. The first call loads it from disk.
+    fn applied(&self) -> MutexGuard<'_, Option<Applied>> {
+        let mut applied = self.applied.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(versions) = self.options.versions.as_ref().filter(|_| applied.is_none()) {
+            let stored = std::fs::read(versions.with_extension(EXTENSION)).unwrap_or_default();
+            *applied = serde_json::from_slice(&stored).ok();
+        }
+        applied
+    }
+
+    /// Replaces the applied configuration. `None` deletes it.
+    pub(super) fn store_configuration(&self, node: Option<Applied>) -> Result<(), Failure> {
+        if let Some(file) = self.options.versions.as_ref().map(|versions| versions.with_extension(EXTENSION)) {
+            let stored = match &node {
+                Some(node) => files::replace(&file, 0o600, json!(node).to_string().as_bytes()),
+                None => files::remove(&file),
+            };
+            let unwritten = |error| format!("cannot write {}: {error}", file.display());
+            stored.map_err(|error| Failure::unclean(Cause::FilesNotWritten, unwritten(error)))?;
+        }
+        *self.applied() = node;
+        Ok(())
+    }
+
+    pub(super) fn add_configuration_to(&self, report: &mut Preflight) {
+        let Applied { node, encryption_keys } = self.applied().clone().unwrap_or_default();
+        let NodeConfiguration { control_plane, kubelet, endpoint, .. } = node;
+        (report.has_encryption_config, report.encryption_keys) = (!encryption_keys.is_empty(), encryption_keys);
+        report.api_endpoints = Vec::from_iter((!endpoint.is_empty()).then_some(endpoint));
+        report.generation = control_plane.generation.max(kubelet.generation);
+        (report.control_plane_digest, report.kubelet_digest) = (control_plane.digest, kubelet.digest);
+    }
+
+    /// Stores the node configuration that a join step or an update job delivers. Also reports it to
+    /// the server after an update and at the end of a join.
+    pub(super) async fn configure(&self, job: &Job, reporter: &JobReporter) -> Result<(), Failure> {
+        let current = self.applied().clone();
+        let change = from_payload::<ConfigurationChange>(job, CHANGE_PATH).map(|change| change.node);
+        let is_update = change.is_some();
+        let next = match change {
+            Some(change) => {
+                let mut next = current.clone().unwrap_or_default();
+                match job.kind {
+                    JobKind::UpdateControlPlane => {
+                        (next.node.control_plane, next.encryption_keys) = (change.control_plane, encryption_keys(job));
+                    }
+                    JobKind::UpdateKubelet => next.node.kubelet = change.kubelet,
+                    JobKind::UpdateKubeconfigs => next.node.endpoint = change.endpoint,
+                    _ => return Ok(()),
+                }
+                Some(next)
+            }
+            None => from_payload(job, APPLIED_PATH)
+                .map(|node| Applied { node, encryption_keys: encryption_keys(job) })
+                .or_else(|| current.clone()),
+        };
+        let is_reported = next.is_some() && (is_update || job.kind.ends_join());
+        if next != current {
+            self.store_configuration(next)?;
+        }
+        if is_reported {
+            reporter.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,184 @@
+//! The jobs that the agent runs on a machine, with one module per feature.
+//!
+//! This module defines what every job receives and reports. [`kubeadm`] holds what the features
+//! share. A feature imports only those that precede it in the `layering` test.
+
+mod artifact;
+mod certificate_renewal;
+pub(crate) mod configuration;
+pub(crate) mod etcd_backup;
+pub(crate) mod join;
+pub mod kubeadm;
+pub(crate) mod os_install;
+mod preflight;
+pub(crate) mod reboot;
+mod reset;
+mod restore;
+pub(crate) mod update;
+pub(crate) mod virtual_ip;
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use muster_cluster::Cause;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::clients::files::FileSource;
+use crate::clients::kubelet_signer::KubeletSigner;
+use crate::clients::upload::Upload;
+use crate::instruction::{JobKind, Key, Mode, Payload};
+use crate::preflight::Preflight;
+use crate::report::{Evidence, Failure, JobResult, Observations, Progress};
+
+/// The capacity of the queue that carries events from running jobs to the agent's main loop. When
+/// the queue is full, output lines are dropped, but job results never are.
+pub const JOB_EVENT_CAPACITY: usize = 1024;
+
+/// A job to execute, with all its inputs.
+#[derive(Debug)]
+pub struct Job {
+    /// The job's unique identifier.
+    pub key: Key,
+    /// The kind of job.
+    pub kind: JobKind,
+    /// Whether to run the job from the start or, after an interruption, to resume or abandon it.
+    pub mode: Mode,
+    /// The node's name, which is fixed once assigned.
+    pub node_name: String,
+    /// The cluster's Kubernetes version. A simulated machine reports it as its own.
+    pub kubernetes_version: String,
+    /// The decrypted files and secrets that the server sent for this job.
+    pub payload: Payload,
+    /// A non-secret argument whose meaning depends on the job kind. May be empty.
+    pub argument: String,
+    /// The path of the kubeadm configuration file, if an earlier step of the join wrote one.
+    pub config_path: Option<String>,
+    /// The job's timeout, or `None` for the default of its kind.
+    pub limit: Option<Duration>,
+    /// The agent's state directory.
+    pub state_dir: PathBuf,
+    /// The token that cancels the job.
+    pub stop: CancellationToken,
+}
+
+/// An event that a running job sends to the agent's main loop.
+#[derive(Debug)]
+pub enum JobEvent {
+    /// The job made progress. The number is the elapsed time in milliseconds.
+    Progress(Key, Progress, u64),
+    /// The job printed a line. Secrets are already redacted.
+    Line(Key, String),
+    /// The job finished. The number is the elapsed time in milliseconds.
+    Ended(Key, JobResult, u64),
+    /// The agent has finished inspecting the machine to determine how far an interrupted job got.
+    Probed(Evidence),
+    /// A job has run the preflight checks.
+    Inspected(Box<Preflight>),
+}
+
+/// The channel on which a job reports its progress, output and result.
+#[derive(Debug, Clone)]
+pub struct JobReporter {
+    key: Key,
+    started_at: Instant,
+    events: mpsc::Sender<JobEvent>,
+    upload: Option<Arc<Upload>>,
+    signer: Option<Arc<dyn KubeletSigner>>,
+    file_source: Option<Arc<dyn FileSource>>,
+}
+
+impl JobReporter {
+    /// Creates the reporter for the job `key` and starts measuring the job's elapsed time.
+    pub fn new(key: Key, events: mpsc::Sender<JobEvent>) -> Self {
+        Self { key, started_at: Instant::now(), events, upload: None, signer: None, file_source: None }
+    }
+
+    /// Adds the server connection for a job that uploads or downloads an etcd snapshot.
+    pub(crate) fn with_upload(self, upload: Option<Upload>) -> Self {
+        Self { upload: upload.map(Arc::new), ..self }
+    }
+
+    /// Adds the client through which the job requests the kubelet's client certificate from a
+    /// server.
+    #[must_use]
+    pub fn with_signer(self, signer: Option<Arc<dyn KubeletSigner>>) -> Self {
+        Self { signer, ..self }
+    }
+
+    /// Adds the servers from which the job downloads the files of bundles and OS images.
+    pub(crate) fn with_file_source(self, source: Arc<dyn FileSource>) -> Self {
+        Self { file_source: Some(source), ..self }
+    }
+
+    /// Returns the servers from which the job downloads files, if it runs in a session.
+    pub(crate) fn file_source(&self) -> Option<&dyn FileSource> {
+        self.file_source.as_deref()
+    }
+
+    /// Returns the client that requests kubelet certificates, or `None` if no server was connected
+    /// when the job started.
+    pub(crate) fn signer(&self) -> Option<&dyn KubeletSigner> {
+        self.signer.as_deref()
+    }
+
+    /// Returns the connection for etcd snapshots, if a server was connected when the job started.
+    pub(crate) fn upload(&self) -> Option<&Upload> {
+        self.upload.as_deref()
+    }
+
+    /// Reports progress. It is dropped if the queue is full; the next report supersedes it.
+    pub fn progress(&self, progress: Progress) {
+        drop(self.events.try_send(JobEvent::Progress(self.key.clone(), progress, self.elapsed_ms())));
+    }
+
+    /// Reports an output line, or drops it if the queue is full. The caller must have redacted
+    /// secrets.
+    pub fn line(&self, line: String) {
+        drop(self.events.try_send(JobEvent::Line(self.key.clone(), line)));
+    }
+
+    /// Sends a new preflight report, so that the server receives it before the job's result.
+    pub async fn send_preflight(&self, report: Preflight) {
+        drop(self.events.send(JobEvent::Inspected(Box::new(report))).await);
+    }
+
+    /// Reports the job's result.
+    pub async fn ended(self, outcome: JobResult) {
+        let elapsed_ms = self.elapsed_ms();
+        // The receiver is gone if the agent has exited. The journal then shows the job as
+        // unfinished.
+        drop(self.events.send(JobEvent::Ended(self.key, outcome, elapsed_ms)).await);
+    }
+
+    fn elapsed_ms(&self) -> u64 {
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+}
+
+pub(crate) fn failed(cause: Cause, message: impl Into<String>) -> JobResult {
+    JobResult::Failed(Failure::untouched(cause, message))
+}
+
+/// Returns a `map_err` closure that converts a write error for `path` into a job failure.
+pub(crate) fn write_failure(path: &str) -> impl Fn(io::Error) -> JobResult {
+    move |error| {
+        let cause = if error.kind() == io::ErrorKind::StorageFull { Cause::DiskFull } else { Cause::FilesNotWritten };
+        failed(cause, format!("cannot write {path}: {error}"))
+    }
+}
+
+/// Applies the function `words` to the message of `outcome` if it is a failure.
+fn map_failure_message(outcome: JobResult, words: impl FnOnce(String) -> String) -> JobResult {
+    match outcome {
+        JobResult::Failed(failure) => failed(failure.cause, words(failure.message)),
+        other => other,
+    }
+}
+
+pub(crate) fn done(summary: String) -> Observations {
+    Observations { summary, ..Observations::default() }
+}

@@ -1,0 +1,99 @@
+//! The `renew-certificates` job and the repair of kubeconfigs' CAs. See docs/clusters/certificates.md
+//! for the design. Both replace their files in a `Transaction`.
+
+mod ca_repair;
+
+use muster_cluster::Cause;
+use muster_cluster::certificates::{CertificateKind, DAY_MS};
+
+use crate::clients::api;
+use crate::host::static_pods::{API, Pod};
+use crate::host::{Host, commands};
+use crate::jobs::kubeadm::certificates::{self, CA, Leaf};
+use crate::jobs::kubeadm::control_plane::loopback;
+use crate::jobs::kubeadm::{Kubeadm, Scrubber, kubelet_certificate};
+use crate::jobs::update::credentials::HealthBefore;
+use crate::jobs::update::renewal::CONFIG;
+use crate::jobs::{Job, JobReporter, done, failed};
+use crate::preflight::JoinProgress;
+use crate::report::JobResult;
+
+/// A certificate renewal restarts the API server if its loopback certificate expires within this
+/// many milliseconds. The API server generates that certificate only at startup.
+const LOOPBACK_MIN_REMAINING_MS: u64 = 180 * DAY_MS;
+
+/// Returns the static Pods that must restart after `renewed` were renewed. etcd and the API server
+/// reload their certificate files.
+fn affected_pods(host: &dyn Host, renewed: &[Leaf]) -> Vec<Pod> {
+    let is_old =
+        API.process(host).is_some_and(|api| loopback(host, &api).ends_ms < host.unix_ms() + LOOPBACK_MIN_REMAINING_MS);
+    is_old.then_some(API).into_iter().chain(renewed.iter().filter_map(|leaf| Pod::reading_once(leaf.file))).collect()
+}
+
+impl Kubeadm {
+    /// Renews each kubeadm certificate for which this machine has the issuing CA's private key.
+    /// Safe to run repeatedly.
+    pub(crate) async fn renew_certificates(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let outcome = self.renew(job, reporter).await;
+        self.sweep(&[CONFIG.to_owned()]);
+        if outcome != Err(JobResult::Stopped) {
+            // The server evaluates the job by this report before it starts the next control-plane
+            // node.
+            reporter.send_preflight(self.preflight(JoinProgress { joined: true, begun: true }).await).await;
+        }
+        outcome.map_or_else(|outcome| outcome, |summary| JobResult::Succeeded(done(summary)))
+    }
+
+    async fn renew(&self, job: &Job, reporter: &JobReporter) -> Result<String, JobResult> {
+        let host = self.host.as_ref();
+        self.check_no_kubeadm()?;
+        let settings = serde_json::from_str(&job.argument)
+            .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
+        let before = self.health_before().await;
+        let (transaction, count) =
+            Box::pin(self.renew_leaves(settings, |leaves| affected_pods(host, leaves), job, reporter)).await?;
+        if kubelet_certificate::expired(host).is_some() && certificates::can_sign(host, CA) {
+            self.renew_kubelet(job, reporter).await?;
+        }
+        let restarted = self.load_credentials(transaction, before, job, reporter).await?;
+        let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
+        Ok(format!("{count} certificates renewed; restarted: {restarted}"))
+    }
+
+    /// Fails if another kubeadm process is running, because it may be writing the same files.
+    fn check_no_kubeadm(&self) -> Result<(), JobResult> {
+        let message = "kubeadm is running on this machine, so no changes are made until it exits";
+        if self.is_kubeadm_running() { Err(failed(Cause::Interrupted, message)) } else { Ok(()) }
+    }
+
+    async fn health_before(&self) -> HealthBefore {
+        let host = self.host.as_ref();
+        let mut all = self.control_plane().certificates.into_iter();
+        if all.any(|it| it.kind == CertificateKind::Renewable && it.ends_ms <= host.unix_ms()) {
+            HealthBefore::Expired
+        } else if api::own_api_ready(host).await {
+            HealthBefore::ApiReady
+        } else {
+            HealthBefore::ApiDown
+        }
+    }
+
+    /// Replaces the kubelet's expired client certificate and restarts the kubelet.
+    async fn renew_kubelet(&self, job: &Job, reporter: &JobReporter) -> Result<(), JobResult> {
+        let host = self.host.as_ref();
+        self.certify_kubelet_with_config(CONFIG, job, &Scrubber::new(&job.payload.scrub), reporter).await;
+        if job.stop.is_cancelled() {
+            return Err(JobResult::Stopped);
+        }
+        if kubelet_certificate::expired(host).is_some() {
+            return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
+        }
+        // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
+        reporter.line("$ systemctl restart kubelet".to_owned());
+        commands::first_line(host, "systemctl", &["restart", "kubelet"]).await;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,61 @@
+//! Reads a node's version and the time of its last upgrade from kubeadm's files, without spawning
+//! processes.
+
+use serde_json::Value;
+
+use super::Kubeadm;
+use crate::host::{Host, manifests};
+
+/// The kubelet configuration file that kubeadm writes.
+pub(crate) const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
+
+/// The directory in which `kubeadm upgrade` backs up replaced files, and the name prefixes of its
+/// backups (kubeadm phases/upgrade). kubeadm never deletes them.
+const BACKUPS: (&str, [&str; 2]) = ("/etc/kubernetes/tmp", ["kubeadm-backup-manifests", "kubeadm-kubelet-config"]);
+
+/// The file with the kubelet flags that kubeadm generates.
+pub(crate) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
+
+/// Returns the backup directories left by `kubeadm upgrade`.
+fn backups(host: &dyn Host) -> Vec<String> {
+    let (dir, beginnings) = BACKUPS;
+    let names = host.directories(dir).into_iter().filter(|name| beginnings.iter().any(|it| name.starts_with(it)));
+    names.map(|name| format!("{dir}/{name}")).collect()
+}
+
+/// Returns the time of the last `kubeadm upgrade` in Unix milliseconds, or 0 if there was none. The
+/// time is taken from kubeadm's newest backup of the kubelet configuration.
+pub(crate) fn upgraded_ms(host: &dyn Host) -> u64 {
+    backups(host).iter().map(|dir| host.written_ms(&format!("{dir}/config.yaml"))).max().unwrap_or_default()
+}
+
+/// Returns the image tag of the API server's static Pod, or an empty string if there is none.
+pub(crate) fn api_server_version(host: &dyn Host) -> String {
+    let text = host.read("/etc/kubernetes/manifests/kube-apiserver.yaml").unwrap_or_default();
+    let pod: Value = serde_saphyr::from_str(&String::from_utf8_lossy(&text)).unwrap_or_default();
+    let containers = pod["spec"]["containers"].as_array().map(Vec::as_slice).unwrap_or_default();
+    let image = containers.iter().find(|it| it["name"] == "kube-apiserver").and_then(|it| it["image"].as_str());
+    // HOST:PORT/NAME:TAG@DIGEST
+    let name = image.and_then(|image| image.split('@').next()?.rsplit('/').next());
+    name.and_then(|name| name.split_once(':')).map(|(_, tag)| tag.to_owned()).unwrap_or_default()
+}
+
+/// Returns `--cluster-signing-duration` of the controller manager's static Pod, or an empty string.
+pub(crate) fn signing_duration(host: &dyn Host) -> String {
+    let manifest = host.read("/etc/kubernetes/manifests/kube-controller-manager.yaml").unwrap_or_default();
+    let manifest = String::from_utf8_lossy(&manifest);
+    manifests::flag_values(&manifest, "cluster-signing-duration").last().unwrap_or_default().to_owned()
+}
+
+impl Kubeadm {
+    /// Checks whether a kubeadm process is running. While it runs, kubeadm may still roll back the
+    /// files that it has changed.
+    pub fn is_kubeadm_running(&self) -> bool {
+        self.host.is_running("kubeadm")
+    }
+
+    /// Returns whether a kubeadm or package manager that this agent started is still running.
+    pub fn has_critical_child(&self) -> bool {
+        self.host.has_critical_child()
+    }
+}

@@ -1,0 +1,214 @@
+//! Manages the kubelet's certificates.
+//!
+//! If the kubelet has a client certificate file, it ignores its bootstrap token (kubelet
+//! pkg/kubelet/certificate/bootstrap). A stale or damaged file would therefore prevent the kubelet
+//! from ever authenticating.
+
+use std::io;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use muster_cluster::Cause;
+use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+use super::Kubeadm;
+use super::call::{self, CallOutcome};
+use super::cause::Diagnosis;
+use super::certificates::CertificateInfo;
+use super::scrub::Scrubber;
+use crate::host::Host;
+use crate::jobs::{Job, JobReporter};
+
+/// The PEM file with the kubelet's current client certificate and key. It may be a symlink.
+pub(crate) const CURRENT: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
+
+/// The directory of the kubelet's current and previous certificates, which are named by date.
+const DIRECTORY: &str = "/var/lib/kubelet/pki";
+const ROTATED_PREFIX: &str = "kubelet-client-2";
+/// The file that holds a kubelet certificate written by the agent.
+pub(crate) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem";
+
+/// The self-signed serving certificate and key that the kubelet generates at its first start.
+pub(crate) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var/lib/kubelet/pki/kubelet.key"];
+
+/// The kubeconfig that the kubelet uses to request its first certificate.
+pub(crate) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
+
+/// Checks whether the kubelet's client certificate file exists but is invalid, which prevents the
+/// kubelet from starting.
+pub(crate) fn is_broken(host: &dyn Host) -> bool {
+    host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| has_certificate_and_key(&pem))
+}
+
+/// Checks whether the kubelet has a kubeconfig and a certificate, and so needs no bootstrap token.
+pub(crate) fn is_in_use(host: &dyn Host) -> bool {
+    host.exists("/etc/kubernetes/kubelet.conf") && host.exists(CURRENT) && !is_broken(host)
+}
+
+/// Returns the kubelet's certificate if it has expired. The kubelet cannot renew an expired
+/// certificate.
+pub(crate) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
+    CertificateInfo::from_pem(&Zeroizing::new(host.read(CURRENT).ok()?)).filter(|it| it.ends_ms <= host.unix_ms())
+}
+
+/// Turns [`CURRENT`] into a symlink if it is a regular file. The kubelet can rotate its client
+/// certificate only if that path is a symlink (client-go util/certificate/certificate_store.go).
+pub(crate) fn enable_rotation(host: &dyn Host) -> io::Result<()> {
+    host.replace_with_symlink(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
+}
+
+fn has_certificate_and_key(pem: &[u8]) -> bool {
+    CertificateDer::from_pem_slice(pem).is_ok() && PrivateKeyDer::from_pem_slice(pem).is_ok()
+}
+
+/// Repairs the kubelet's client certificate file if a power loss damaged it, and returns a
+/// description of the repair, if any.
+///
+/// Restores the previous certificate, which normally stays valid for weeks. If there is no previous
+/// certificate but the kubelet has a bootstrap token, deletes the damaged file.
+pub(crate) fn repair(host: &dyn Host) -> io::Result<Option<&'static str>> {
+    if !is_broken(host) {
+        return Ok(None);
+    }
+    let mut earlier = host.files(DIRECTORY)?;
+    earlier.retain(|name| name.starts_with(ROTATED_PREFIX));
+    earlier.sort_unstable_by(|one, other| other.cmp(one));
+    let paths = earlier.iter().map(|name| format!("{DIRECTORY}/{name}"));
+    for path in paths.chain(host.exists(WRITTEN).then(|| WRITTEN.to_owned())) {
+        let pem = Zeroizing::new(host.read(&path)?);
+        if has_certificate_and_key(&pem) {
+            host.write_atomic(CURRENT, 0o600, &pem)?;
+            return Ok(Some("restored the previous certificate"));
+        }
+    }
+    if host.exists(BOOTSTRAP) {
+        host.remove(CURRENT)?;
+        return Ok(Some("deleted it; the kubelet will request a new one with its bootstrap token"));
+    }
+    Ok(None)
+}
+
+/// Deletes the kubelet's self-signed serving certificate and key if a power loss has emptied either
+/// file. Returns whether they were deleted.
+///
+/// The kubelet (1.33) generates the pair only if both files are missing, and exits at every start
+/// if it cannot load them (cmd/kubelet/app/server.go, `InitializeTLS`). Non-empty files are kept,
+/// because the user may have provided them.
+pub(crate) fn remove_empty_serving_certificate(host: &dyn Host) -> io::Result<bool> {
+    let is_empty = |path: &&str| host.read(path).is_ok_and(|content| Zeroizing::new(content).is_empty());
+    let is_damaged = SERVING.iter().any(is_empty);
+    if is_damaged {
+        // The empty file goes last, so that a crash in between repeats the repair.
+        let (empty, intact): (Vec<_>, Vec<_>) = SERVING.into_iter().partition(is_empty);
+        intact.into_iter().chain(empty).try_for_each(|path| host.remove(path))?;
+    }
+    Ok(is_damaged)
+}
+
+/// The number of bytes encoded in one PEM line of 64 base64 characters (RFC 7468).
+const PEM_LINE_BYTES: usize = 48;
+
+/// The directory in which kubeadm writes a temporary kubeconfig. `/run` is a tmpfs.
+const TEMP_KUBECONFIG_DIR: &str = "/run/muster";
+/// The timeout for kubeadm to sign one certificate.
+const LIMIT: Duration = Duration::from_secs(60);
+
+impl Kubeadm {
+    /// Generates a key for the kubelet, obtains a client certificate for it from a Muster server,
+    /// and writes both to disk. The kubelet then does not need to submit a CSR.
+    pub(crate) async fn request_kubelet_certificate(&self, job: &Job, reporter: &JobReporter) -> Result<(), Diagnosis> {
+        let failure = |cause, why: &dyn std::fmt::Display| Diagnosis {
+            cause,
+            message: format!("the kubelet's client certificate was not issued: {why}"),
+            phase: None,
+        };
+        let signer = reporter.signer().ok_or_else(|| failure(Cause::Interrupted, &"no server is connected"))?;
+        let key = KeyPair::generate().map_err(|error| failure(Cause::Unknown, &error))?;
+        let mut params = CertificateParams::default();
+        params.distinguished_name = DistinguishedName::new();
+        let request = params.serialize_request(&key).map_err(|error| failure(Cause::Unknown, &error))?;
+        let certificate = signer.sign(job.key.attempt, request.der().to_vec()).await.map_err(|status| {
+            let is_taken = status.code() == tonic::Code::AlreadyExists;
+            failure(if is_taken { Cause::NameTaken } else { Cause::Interrupted }, &status.message())
+        })?;
+        let lines: Vec<String> = certificate.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line)).collect();
+        let (lines, key) = (lines.join("\n"), Zeroizing::new(key.serialize_pem()));
+        let pem = Zeroizing::new(format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n{}", *key));
+        reporter.line(format!("writing the kubelet's client certificate to {CURRENT}"));
+        let written =
+            self.host.write_atomic(CURRENT, 0o600, pem.as_bytes()).and_then(|()| enable_rotation(self.host.as_ref()));
+        written.map_err(|error| failure(Cause::FilesNotWritten, &format!("cannot write {CURRENT}: {error}")))
+    }
+
+    /// Issues the client certificate of a cluster's first kubelet before `kubeadm init` runs, so
+    /// that this kubelet submits no CSR.
+    ///
+    /// A CSR during init would be approved automatically, even if the cluster is configured with
+    /// another approver. Also, if the approval came late, kubeadm would leave a `kubelet.conf`
+    /// whose certificate is never renewed.
+    pub(crate) async fn certify_kubelet(&self, job: &Job, scrubber: &Scrubber, reporter: &JobReporter) {
+        if let Some(config) = &job.payload.config_path {
+            self.certify_kubelet_with_config(config, job, scrubber, reporter).await;
+        }
+    }
+
+    /// Runs kubeadm to sign a kubelet certificate with this machine's `ca.key`, and installs it.
+    pub(crate) async fn certify_kubelet_with_config(
+        &self,
+        config: &str,
+        job: &Job,
+        scrubber: &Scrubber,
+        reporter: &JobReporter,
+    ) {
+        let host = self.host.as_ref();
+        let arguments =
+            ["init", "phase", "kubeconfig", "kubelet", "--config", config, "--kubeconfig-dir", TEMP_KUBECONFIG_DIR];
+        let arguments = arguments.map(str::to_owned).to_vec();
+        let end = call::kubeadm(host, arguments, LIMIT, &job.stop, scrubber, reporter).await;
+        let path = format!("{TEMP_KUBECONFIG_DIR}/kubelet.conf");
+        let issued = host.read(&path).map(Zeroizing::new).ok().and_then(|yaml| pem_from_kubeconfig(&yaml));
+        let write_result = match issued {
+            Some(pem) if end == CallOutcome::Done => {
+                host.write_atomic(CURRENT, 0o600, &pem).and_then(|()| enable_rotation(host))
+            }
+            // Signing can fail, for example with an external CA. kubeadm's default flow then
+            // applies.
+            _ => Ok(()),
+        };
+        if let Err(error) = host.remove(&path).and(write_result) {
+            tracing::warn!(%error, "cannot install the kubelet's certificate");
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Kubeconfig {
+    users: Vec<User>,
+}
+
+#[derive(Deserialize)]
+struct User {
+    user: Login,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+struct Login {
+    client_certificate_data: String,
+    client_key_data: String,
+}
+
+/// Extracts the embedded client certificate and key from a kubeconfig, as one PEM file.
+fn pem_from_kubeconfig(yaml: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    let config: Kubeconfig = serde_saphyr::from_str(std::str::from_utf8(yaml).ok()?).ok()?;
+    let Login { client_certificate_data, client_key_data } = config.users.into_iter().next()?.user;
+    let key = Zeroizing::new(client_key_data);
+    let mut pem = Zeroizing::new(STANDARD.decode(client_certificate_data).ok()?);
+    pem.extend_from_slice(&Zeroizing::new(STANDARD.decode(key.as_bytes()).ok()?));
+    has_certificate_and_key(&pem).then_some(pem)
+}

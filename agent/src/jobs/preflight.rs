@@ -1,0 +1,296 @@
+//! Preflight checks: verifies that a machine meets kubeadm's requirements.
+
+mod changes;
+mod checks;
+mod inspect;
+mod kubeadm_checks;
+mod machine;
+pub(super) mod network;
+mod reachability;
+mod runtime;
+mod system;
+
+use crate::host::commands::{cached_output, mk_call, version_line};
+use crate::host::{Host, manifests};
+use crate::jobs::kubeadm::{
+    Kubeadm, Scrubber, ca_bundles, certificates, change_detection, existing_node, kubelet_certificate, logs,
+};
+use crate::jobs::{reboot, virtual_ip};
+use crate::preflight::{Finding, JoinProgress, NOT_CHECKED, Preflight, Requirements, kubelet_down};
+
+/// The default ports of the control plane and the kubelet.
+const PORTS: &[u16] = &[2379, 2380, 6443, 10250, 10257, 10259];
+
+/// The arguments with which kubeadm prints its version.
+const KUBEADM_VERSION: &[&str] = &["version", "-o", "short"];
+
+impl Kubeadm {
+    /// Runs the preflight checks and returns the report.
+    pub async fn preflight(&self, progress: JoinProgress) -> Preflight {
+        let _guard = self.checking.lock().await;
+        let host = self.host.as_ref();
+        let received = self.requirements();
+        let requirements = received.clone().unwrap_or_default();
+        let own_port = Some(requirements.api_port).filter(|port| *port != 0 && !PORTS.contains(port));
+        let (kubeadm_version, kubelet, kubectl, join_help) = tokio::join!(
+            version_line(host, "kubeadm", KUBEADM_VERSION),
+            version_line(host, "kubelet", &["--version"]),
+            version_line(host, "kubectl", &["version", "--client"]),
+            cached_output(host, "kubeadm", &["join", "--help"]),
+        );
+        let mut report = Preflight {
+            kubeadm_version,
+            kubelet_version: last_word(&kubelet),
+            kubectl_version: last_word(&kubectl),
+            kernel: read(host, "/proc/sys/kernel/osrelease"),
+            // The first line is the header.
+            swap_on: read(host, "/proc/swaps").lines().count() > 1,
+            ports_in_use: PORTS.iter().copied().chain(own_port).filter(|port| host.port_in_use(*port)).collect(),
+            leftovers: self.traces(),
+            joined: progress.joined && self.is_member(),
+            join_phases: join_phases(&join_help),
+            ..Preflight::default()
+        };
+        let of_runtime = runtime::inspect(host, &requirements, &mut report).await;
+        let custom_etcd_dir = self.custom_etcd_data_dir().filter(|path| host.exists(path));
+        let holds_etcd = holds_etcd(host) || custom_etcd_dir.is_some();
+        report.findings = findings(&report, progress, |program| host.has_program(program), holds_etcd);
+        report.findings.extend(of_runtime);
+        for finding in &mut report.findings {
+            add_details(host, finding, &requirements, custom_etcd_dir.as_deref()).await;
+        }
+        if !progress.joined && !progress.begun {
+            Box::pin(add_pre_join_findings(host, received.as_ref(), &mut report)).await;
+        }
+        if report.joined {
+            self.control_plane().add_to(&mut report);
+        }
+        report.findings.extend(joined_node_findings(host, &report));
+        if report.joined {
+            report.sandbox_image =
+                Box::pin(machine::sandbox_image(host, &requirements, &report)).await.unwrap_or_default();
+            report.api_server_version = change_detection::api_server_version(host);
+            report.signing_duration = change_detection::signing_duration(host);
+            report.upgraded_ms = change_detection::upgraded_ms(host);
+            Box::pin(self.add_configuration_to(&mut report)).await;
+            report.findings.extend(ca_bundles::finding(host));
+            report.findings.extend(Box::pin(reboot::finding(host, &self.reboot_cache)).await);
+        }
+        if report.joined && self.is_kubelet_down().await {
+            let mut down = kubelet_down();
+            down.message += &logs::last_kubelet_error(host).await;
+            report.findings.push(down);
+        }
+        report.virtual_ips = Box::pin(virtual_ip::observe(host)).await;
+        // Set last, because the server compares it with its own clock.
+        report.agent_unix_ms = host.unix_ms();
+        report
+    }
+}
+
+/// Returns a message if the container runtime lacks the kube-proxy image of Kubernetes `version` and
+/// cannot reach the registry of `image_repository`.
+pub(crate) async fn unreachable_registry(host: &dyn Host, image_repository: &str, version: &str) -> Option<String> {
+    let (image_repository, kubernetes_version) = (image_repository.to_owned(), version.to_owned());
+    let requirements = Requirements { image_repository, kubernetes_version, ..Requirements::default() };
+    let mut report = Preflight::default();
+    runtime::inspect(host, &requirements, &mut report).await;
+    let mut messages = machine::network_findings(host, &requirements, &report).await.into_iter().map(|it| it.message);
+    messages.find(|message| message.contains("/kube-proxy:"))
+}
+
+/// Adds the findings of the checks that apply only before a join has begun.
+async fn add_pre_join_findings(host: &dyn Host, received: Option<&Requirements>, report: &mut Preflight) {
+    if let Some(member) = existing_node::member_finding(host, received) {
+        // The checks for a join would report the running Node's own files and ports.
+        report.findings.retain(|finding| finding.check != "Leftovers");
+        report.findings.insert(0, member);
+        if received.is_some() {
+            return;
+        }
+    }
+    let Some(requirements) = received else {
+        let message = "most checks are skipped until the cluster's settings are known".to_owned();
+        report.findings.push(Finding { check: NOT_CHECKED.to_owned(), message, fatal: false });
+        return;
+    };
+    let own = machine::findings(host, requirements, report).await;
+    report.findings.retain(|general| !own.iter().any(|finding| finding.check == general.check));
+    report.findings.extend(own);
+    let kubeadms = kubeadm_checks::findings(host, requirements, report).await;
+    report.findings.extend(kubeadms);
+}
+
+/// Extends a finding's message with details about its cause.
+async fn add_details(host: &dyn Host, finding: &mut Finding, requirements: &Requirements, etcd_data: Option<&str>) {
+    let Finding { check, message, .. } = finding;
+    let program = if message.starts_with("kubeadm") { "kubeadm" } else { "kubelet" };
+    match check.as_str() {
+        "KubeadmMissing" | "KubeletMissing" => {
+            if let Some(why) = misplaced_binary_hint(host, program) {
+                *message = why;
+            }
+        }
+        "VersionUnknown" => {
+            let arguments = if program == "kubeadm" { KUBEADM_VERSION } else { &["--version"] };
+            let printed = match host.run(mk_call(program, arguments), &mut |_| {}).await {
+                Ok(output) => output.lines.last().cloned(),
+                Err(error) => {
+                    Some(format!("{error}. It may be built for another architecture, or be on a noexec mount"))
+                }
+            };
+            message.extend(printed.map(|printed| format!(": {}", Scrubber::default().foreign_line(&printed))));
+        }
+        "ContainerRuntimeMissing" => {
+            if !requirements.cri_socket.is_empty() {
+                *message = format!(
+                    "no container runtime answers at {}, the criSocket of the cluster file: start it, or correct that",
+                    requirements.cri_socket
+                );
+            }
+            *message += &logs::last_runtime_error(host).await;
+        }
+        "Leftovers" => {
+            let advice = |path| format!(". `kubeadm reset` may leave {path}; if no cluster needs it: `rm -r {path}`");
+            message.extend(etcd_data.map(advice));
+        }
+        _ => {}
+    }
+}
+
+/// Looks for an unusable installation of `program` (a snap, not executable, or outside `PATH`), and
+/// describes the problem and its fix.
+fn misplaced_binary_hint(host: &dyn Host, program: &str) -> Option<String> {
+    let find = |dirs: &[&str]| dirs.iter().map(|dir| format!("{dir}/{program}")).find(|path| host.exists(path));
+    if let Some(path) = find(&["/snap/bin", "/var/lib/snapd/snap/bin"]) {
+        return Some(format!(
+            "{path} is a snap, and kubeadm cannot start a snap's kubelet: run `snap remove {program}`, and install \
+             the packages from pkgs.k8s.io"
+        ));
+    }
+    if let Some(path) = find(&["/usr/local/bin", "/usr/bin", "/opt/bin"]) {
+        return Some(format!("{path} can't be run: make it executable with `chmod +x`, or install it again"));
+    }
+    let path = find(&["/root/bin", "/root/.local/bin", "/opt/kubernetes/bin", "/home/linuxbrew/.linuxbrew/bin"])?;
+    Some(format!(
+        "{path} is not in the PATH of services: move it to /usr/local/bin or /opt/bin, or install its package"
+    ))
+}
+
+/// Returns findings for basic problems in `report`, such as a missing binary, no container runtime
+/// or enabled swap. `has` checks whether a program is installed.
+fn findings(report: &Preflight, progress: JoinProgress, has: impl Fn(&str) -> bool, holds_etcd: bool) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let is_unjoined = !progress.joined && !progress.begun;
+    let mut find = |found: bool, check: &str, fatal, message: &str| {
+        if found {
+            findings.push(Finding { check: check.to_owned(), message: message.to_owned(), fatal });
+        }
+    };
+    for (program, version, missing) in
+        [("kubeadm", &report.kubeadm_version, "KubeadmMissing"), ("kubelet", &report.kubelet_version, "KubeletMissing")]
+    {
+        let (check, problem) = if has(program) {
+            (
+                "VersionUnknown",
+                "is on this machine, but failed or took too long to print its version; the check will be retried",
+            )
+        } else {
+            (missing, "is not on this machine: install it")
+        };
+        find(version.is_empty(), check, true, &format!("{program} {problem}"));
+    }
+    find(
+        report.container_runtime.is_empty(),
+        "ContainerRuntimeMissing",
+        true,
+        "no container runtime answers: start containerd, CRI-O or cri-dockerd",
+    );
+    find(
+        report.swap_on,
+        "Swap",
+        false,
+        "swap is on: turn it off, or set failSwapOn and memorySwap in the kubelet's configuration",
+    );
+    let advice = if holds_etcd {
+        "these include etcd data, which may be a cluster's only copy: read docs/clusters/replace-control-plane.md \
+         before you clean this machine"
+    } else {
+        "`kubeadm reset -f` removes them"
+    };
+    let leftovers = format!("files left from an earlier installation: {}; {advice}", report.leftovers.join(", "));
+    find(!report.leftovers.is_empty() && is_unjoined, "Leftovers", true, &leftovers);
+    find(
+        progress.joined && !report.joined,
+        "WasReset",
+        true,
+        "this machine was reset after it joined: remove its node with `muster node remove`, then approve the \
+         machine to rejoin it",
+    );
+    findings
+}
+
+/// Checks whether the machine has etcd data. A reset would delete it, and it may be the only copy.
+fn holds_etcd(host: &dyn Host) -> bool {
+    host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_nonempty_dir("/var/lib/etcd/member")
+}
+
+/// Returns preflight findings for a joined node: an invalid or expired kubelet certificate, and
+/// duplicate static Pod manifests.
+fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if report.joined && kubelet_certificate::is_broken(host) {
+        let advice = if holds_etcd(host) {
+            "it is a control plane: give it a new kubelet.conf, as described in docs/clusters/replace-control-plane.md"
+        } else {
+            "remove its node with `muster node remove`, then approve the \
+             machine to rejoin it"
+        };
+        let message = format!(
+            "its kubelet's certificate is empty or half written, as after a power cut, and the kubelet can't start: {advice}"
+        );
+        findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
+    }
+    if report.joined && kubelet_certificate::expired(host).is_some() {
+        let advice = match (report.certificates.is_empty(), certificates::can_sign(host, certificates::CA)) {
+            (false, true) => "Muster renews it with the other certificates of this control plane",
+            (false, false) => "give it a new kubelet.conf, as described in docs/clusters/certificates.md",
+            (true, _) => {
+                "remove its node with `muster node remove`, then approve \
+                 the machine to rejoin it"
+            }
+        };
+        let message = format!("its kubelet's certificate has expired, for example after a long shutdown: {advice}");
+        findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
+    }
+    let copies = manifests::copies(&report.leftovers);
+    if report.joined && !copies.is_empty() {
+        let message = format!(
+            "{} duplicates a kubeadm static Pod, and the kubelet may run it instead of kubeadm's manifest: move it \
+             to another directory",
+            copies.join(", ")
+        );
+        findings.push(Finding { check: "ManifestCopy".to_owned(), message, fatal: false });
+    }
+    findings
+}
+
+/// Parses the names of the top-level phases from the output of `kubeadm join --help`.
+pub(crate) fn join_phases(help: &[String]) -> Vec<String> {
+    let is_fence = |line: &&String| line.trim() == "```";
+    let listed = help.iter().skip_while(|line| !is_fence(line)).skip(1).take_while(|line| !is_fence(line));
+    let own = listed.filter(|line| line.starts_with(|c: char| c.is_ascii_lowercase()));
+    own.filter_map(|line| line.split_whitespace().next()).map(str::to_owned).collect()
+}
+
+fn last_word(line: &str) -> String {
+    line.split_whitespace().last().unwrap_or_default().to_owned()
+}
+
+fn read(host: &dyn Host, path: &str) -> String {
+    let bytes = host.read(path).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).trim().to_owned()
+}
+
+#[cfg(test)]
+mod tests;

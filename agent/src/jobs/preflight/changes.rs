@@ -1,0 +1,28 @@
+//! Detects when the preflight checks must run again, without spawning processes.
+
+use crate::host::change_hash;
+use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::kubeadm::change_detection::KUBELET_CONFIG;
+use crate::jobs::reboot;
+
+/// The binaries whose versions appear in the preflight report.
+const PROGRAMS: [&str; 6] = ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "cri-dockerd"];
+
+/// The directories of kubeconfigs, static Pods and certificates. Every file in them is monitored.
+const MONITORED_DIRS: [&str; 4] =
+    ["/etc/kubernetes", "/etc/kubernetes/manifests", "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
+
+impl Kubeadm {
+    /// Returns a fingerprint that changes when a monitored binary, kubeadm file or managed file is
+    /// modified, or when a package update may require a reboot.
+    pub fn stamp(&self) -> u64 {
+        let host = self.host.as_ref();
+        let in_directory =
+            |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
+        let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_directory).collect();
+        paths.sort_unstable();
+        let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
+        let programs = PROGRAMS.map(|program| host.program_stamp(program));
+        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, reboot::stamp(host), self.configuration_stamp()))
+    }
+}

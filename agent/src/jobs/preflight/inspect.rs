@@ -1,0 +1,18 @@
+//! The `inspect` job, which runs the preflight checks on demand. Otherwise the agent repeats them
+//! on a joined machine only when a binary or kubeadm file changes.
+
+use crate::jobs::JobReporter;
+use crate::jobs::kubeadm::Kubeadm;
+use crate::preflight::JoinProgress;
+use crate::report::{JobResult, Observations};
+
+impl Kubeadm {
+    /// Runs the preflight checks and sends the report to `reporter`.
+    pub(crate) async fn inspect(&self, reporter: &JobReporter) -> JobResult {
+        let report = self.preflight(JoinProgress { joined: true, begun: true }).await;
+        let (kubelet, kubeadm, findings) = (&report.kubelet_version, &report.kubeadm_version, report.findings.len());
+        let summary = format!("kubelet {kubelet}, kubeadm {kubeadm}, findings: {findings}");
+        reporter.send_preflight(report).await;
+        JobResult::Succeeded(Observations { summary, ..Observations::default() })
+    }
+}

@@ -1,0 +1,130 @@
+//! The `update-kubeconfigs` job, which switches a node to a new control plane endpoint.
+//!
+//! The agent edits the files itself. kubeadm's `kubeconfig` phases and `certs renew` keep the server
+//! of an existing file, and still succeed.
+
+use std::time::Duration;
+
+use muster_cluster::Cause;
+use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration};
+use tokio::time::Instant;
+
+use super::Upgrade;
+use super::change::Change;
+use crate::clients::api::{self, KUBELET, Request};
+use crate::jobs::configuration::baseline::Baseline;
+use crate::jobs::configuration::kubeconfigs::{Client, observe};
+use crate::jobs::configuration::render::WORK;
+use crate::jobs::configuration::{self, Scope};
+use crate::jobs::{done, failed, write_failure};
+use crate::report::{JobResult, Observations};
+
+/// How long a node tries to reach a new endpoint. A virtual IP or a load balancer needs a few
+/// seconds to notice a restarted API server.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a restarted kubelet may take to renew its Lease, which it does every 10 seconds.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl Upgrade<'_> {
+    /// Plans the replacement of former endpoints in the node's kubeconfigs. If there are any, fails
+    /// unless the new endpoint leads to this cluster. The old one need not work.
+    pub(super) async fn plan_kubeconfigs(&self) -> Result<Change, JobResult> {
+        let input = self.configuration_change()?;
+        let (endpoint, mut outdated) = (&input.node.endpoint, observe(self.host));
+        outdated.retain(|(_, _, server)| input.former_endpoints.contains(server));
+        let has_pods = outdated.iter().any(|(_, client, _)| matches!(client, Client::StaticPod(_)));
+        let stored = Baseline::load(self.host);
+        let baseline = if stored.is_current(self.host) { stored } else { stored.without_rendered() };
+        let mut change = Change::new(if has_pods { Scope::ControlPlane } else { Scope::Kubelet }, baseline);
+        for (path, client, _) in &outdated {
+            let content = api::with_server(self.host, path, endpoint);
+            change.write(path, 0o600, content.map_err(|why| failed(Cause::InvalidConfiguration, why))?.as_bytes());
+            match client {
+                Client::Administrator => {}
+                Client::Kubelet => change.restarts_kubelet = true,
+                Client::StaticPod(pod) => change.restart(*pod),
+            }
+        }
+        if !outdated.is_empty() {
+            let probed = Box::pin(self.probe_endpoint(endpoint)).await;
+            self.host.remove_all(WORK).map_err(write_failure(WORK))?;
+            probed?;
+        }
+        Ok(change)
+    }
+
+    /// Reads this machine's Node through `endpoint`, with the kubelet's credentials. That proves
+    /// that the endpoint is reachable, presents a certificate from the cluster's CA for its host,
+    /// and passes client certificates through.
+    async fn probe_endpoint(&self, endpoint: &str) -> Result<(), JobResult> {
+        let path = format!("{WORK}/kubelet.conf");
+        let content = api::with_server(self.host, KUBELET, endpoint);
+        let content = content.map_err(|why| failed(Cause::InvalidConfiguration, why))?;
+        self.host.write_atomic(&path, 0o600, content.as_bytes()).map_err(write_failure(&path))?;
+        self.check_server(&path, endpoint)?;
+        let (request, started_at) = (Request::get_node(&self.job.node_name), Instant::now());
+        loop {
+            let response = self.job.stop.run_until_cancelled(api::call(self.host, &path, &request)).await;
+            // `NotFound` also comes only from an API server that accepted the credentials.
+            let Err(failure) = response.ok_or(JobResult::Stopped)? else { break };
+            let problem = format!(
+                "the new endpoint {endpoint} does not lead to this cluster from this node, whose kubeconfigs are \
+                 unchanged: {}; make the endpoint reachable, or apply the previous cluster file",
+                failure.message
+            );
+            self.pause(started_at, PROBE_TIMEOUT, failure.cause, &problem).await?;
+        }
+        self.reporter.line(format!("[endpoint] {endpoint} leads to this cluster"));
+        Ok(())
+    }
+
+    /// Reads the kubeconfig at `path` back, and fails unless its server is `endpoint`.
+    fn check_server(&self, path: &str, endpoint: &str) -> Result<(), JobResult> {
+        if api::server_address(self.host, path).is_ok_and(|server| server == endpoint) {
+            return Ok(());
+        }
+        Err(failed(
+            Cause::InvalidConfiguration,
+            format!("cannot set the server in {path} to {endpoint}: edit the file"),
+        ))
+    }
+
+    /// Waits until the kubelet renews its Lease. A Node stays Ready for most of a minute after its
+    /// kubelet has lost the API, for example because its `NO_PROXY` lacks the new endpoint.
+    async fn await_heartbeat(&self, endpoint: &str) -> Result<(), JobResult> {
+        let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}", self.job.node_name);
+        let (request, started_at, mut first) = (Request::get(path), Instant::now(), None);
+        loop {
+            let response = self.job.stop.run_until_cancelled(api::call(self.host, KUBELET, &request)).await;
+            if let Ok(Some(lease)) = response.ok_or(JobResult::Stopped)? {
+                let renewed = api::text(&lease["spec"]["renewTime"]);
+                if *first.get_or_insert_with(|| renewed.clone()) != renewed {
+                    return Ok(());
+                }
+            }
+            let problem = format!(
+                "the kubelet does not renew its Lease through {endpoint}: check its proxy settings and `journalctl -u \
+                 kubelet`, or apply the previous cluster file"
+            );
+            self.pause(started_at, HEARTBEAT_TIMEOUT, Cause::KubeletUnhealthy, &problem).await?;
+        }
+    }
+
+    /// Switches the node's kubeconfigs to the new endpoint, and restarts the components that read
+    /// them. Rolls back if those do not become healthy.
+    pub(super) async fn update_kubeconfigs(&self) -> Result<Observations, JobResult> {
+        self.phase("plan");
+        self.check_machine()?;
+        let (endpoint, change) = (self.configuration_change()?.node.endpoint, Box::pin(self.plan_kubeconfigs()).await?);
+        let (paths, restarted) = (Vec::from_iter(change.files.keys().cloned()), change.describe_restarts());
+        Box::pin(self.apply(change)).await?;
+        paths.iter().try_for_each(|path| self.check_server(path, &endpoint))?;
+        Box::pin(self.await_heartbeat(&endpoint)).await?;
+        // This is not part of the transaction, whose interruption would then cause a drain.
+        if let Some(applied) = configuration::applied(self.host) {
+            let applied = serde_json::json!(NodeConfiguration { endpoint: endpoint.clone(), ..applied }).to_string();
+            self.host.write_atomic(APPLIED_PATH, 0o600, applied.as_bytes()).map_err(write_failure(APPLIED_PATH))?;
+        }
+        Ok(done(format!("the node uses {endpoint}; restarted: {restarted}")))
+    }
+}

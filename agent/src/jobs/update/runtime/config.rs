@@ -1,0 +1,220 @@
+//! Generates containerd's configuration, and checks an unmanaged one.
+
+use muster_cluster::Cause;
+use muster_cluster::release::minor;
+use serde_json::Value;
+
+use super::{CNI_DIR, Runtime, RuntimeChange, SOCKET, STAGED_CONTAINERD};
+use crate::host::content::read_text;
+use crate::host::{Host, ImageState};
+use crate::jobs::update::Upgrade;
+use crate::jobs::update::binaries::KUBEADM;
+use crate::jobs::update::installed::{checksum, generated_body, with_header};
+use crate::jobs::{failed, write_failure};
+use crate::report::JobResult;
+
+pub(super) const CONFIG: &str = "/etc/containerd/config.toml";
+
+/// The start of the line that names the sandbox image in a generated configuration.
+const SANDBOX_KEY: &str = "  sandbox_image = ";
+/// The names of the CRI plugin in the configuration formats 3, 2 and 1.
+const CRI_PLUGINS: [&str; 3] = ["io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri", "cri"];
+/// The plugin that holds the CRI's image settings from format 3 on.
+const IMAGES_PLUGIN: &str = "io.containerd.cri.v1.images";
+/// The first minor version whose kubelet asks containerd 2 for its cgroup driver by default.
+const ASKS_FOR_CGROUP_DRIVER: u32 = 31;
+/// The bit of `CAP_SYS_RESOURCE` in a capability set (linux/capability.h).
+const CAP_SYS_RESOURCE: u64 = 1 << 24;
+
+/// Renders a configuration in format 2, which containerd 1.6, 1.7 and 2 all read. It sets `bin_dir`,
+/// because distributions change the default.
+fn render(sandbox_image: &str, systemd_cgroups: bool, restricts_oom_score: bool) -> String {
+    let image = Value::from(sandbox_image);
+    format!(
+        r#"version = 2
+
+[plugins."io.containerd.grpc.v1.cri"]
+{SANDBOX_KEY}{image}
+  restrict_oom_score_adj = {restricts_oom_score}
+
+[plugins."io.containerd.grpc.v1.cri".cni]
+  bin_dir = "{CNI_DIR}"
+
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+  runtime_type = "io.containerd.runc.v2"
+
+[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
+  SystemdCgroup = {systemd_cgroups}
+
+[plugins."io.containerd.grpc.v1.cri".registry]
+  config_path = "/etc/containerd/certs.d"
+"#
+    )
+}
+
+/// Replaces the sandbox image in the generated configuration `body`.
+fn with_sandbox_image(body: &str, image: &str) -> String {
+    let new = format!("{SANDBOX_KEY}{}", Value::from(image));
+    body.lines().flat_map(|line| [if line.starts_with(SANDBOX_KEY) { &new } else { line }, "\n"]).collect()
+}
+
+/// Checks whether services lack the capability to lower an OOM score, as in some system containers.
+/// No Pod starts there unless containerd refrains from it.
+fn cannot_lower_oom_score(host: &dyn Host) -> bool {
+    let status = read_text(host, "/proc/1/status");
+    let bounding_set =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("CapBnd:")?.trim(), 16).ok());
+    bounding_set.is_some_and(|set| set & CAP_SYS_RESOURCE == 0)
+}
+
+/// Returns why the kubelet of Kubernetes `version` cannot work with containerd's `settings`, and the fix.
+fn problem(settings: &Value, systemd_cgroups: bool, version: &str) -> Option<String> {
+    let mut disabled = settings["disabled_plugins"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    if let Some(name) = disabled.find(|name| CRI_PLUGINS.contains(name) || *name == IMAGES_PLUGIN) {
+        return Some(format!("disables the CRI plugin ({name}): remove it from disabled_plugins"));
+    }
+    if settings["version"].as_u64() >= Some(3) && minor(version) >= Some(ASKS_FOR_CGROUP_DRIVER) {
+        return None;
+    }
+    let cri = CRI_PLUGINS.iter().find_map(|name| settings["plugins"][name].get("containerd")).unwrap_or(&Value::Null);
+    let runtime = cri["default_runtime_name"].as_str().unwrap_or("runc");
+    let has_systemd = cri["runtimes"][runtime]["options"]["SystemdCgroup"] == true;
+    (has_systemd != systemd_cgroups).then(|| {
+        format!("has another cgroup driver than the kubelet: set SystemdCgroup = {systemd_cgroups} in runc's options")
+    })
+}
+
+fn sandbox_image_of(settings: &Value) -> Option<&str> {
+    let plugins = &settings["plugins"];
+    let of_format_3 = plugins[IMAGES_PLUGIN]["pinned_images"]["sandbox"].as_str();
+    of_format_3.or_else(|| CRI_PLUGINS.iter().find_map(|name| plugins[name]["sandbox_image"].as_str()))
+}
+
+impl Upgrade<'_> {
+    /// Adds the new configuration to `change`, if the agent may write one and it differs. Fails if
+    /// the existing configuration must be kept and cannot work.
+    pub(super) async fn plan_config(&self, repository: &str, change: &mut RuntimeChange) -> Result<(), JobResult> {
+        let current = read_text(self.host, CONFIG);
+        let own = generated_body(&current);
+        let is_replaceable = self.is_install() && (self.target.replace_runtime_config || !self.host.exists(CONFIG));
+        if own.is_none() && !is_replaceable {
+            return self.check_kept_config(change).await;
+        }
+        let image = self.sandbox_image(repository).await?;
+        let body = match own {
+            Some(body) if !self.is_install() => with_sandbox_image(body, &image),
+            _ => render(&image, self.has_systemd_cgroups(), cannot_lower_oom_score(self.host)),
+        };
+        if own != Some(&body) {
+            (change.config, change.sandbox_image) = (Some(with_header(&body)), Some(image));
+        }
+        Ok(())
+    }
+
+    fn has_systemd_cgroups(&self) -> bool {
+        !self.kubeadm.requirements().is_some_and(|requirements| requirements.cgroupfs)
+    }
+
+    /// Returns the sandbox image that the target version's kubeadm lists.
+    async fn sandbox_image(&self, repository: &str) -> Result<String, JobResult> {
+        let flag = format!("--image-repository={repository}");
+        let mut arguments = vec!["config", "images", "list", "--kubernetes-version", &self.target.version];
+        arguments.extend((!repository.is_empty()).then_some(flag.as_str()));
+        let images = self.run(self.target_binary(KUBEADM).await, &arguments).await?;
+        let found = images.into_iter().find(|image| image.contains("/pause:"));
+        found.ok_or_else(|| failed(Cause::Unknown, "`kubeadm config images list` names no sandbox image"))
+    }
+
+    async fn check_kept_config(&self, change: &RuntimeChange) -> Result<(), JobResult> {
+        // The configuration of a running node works, unless a new containerd cannot read it.
+        if !self.host.exists(CONFIG) || !(self.is_install() || change.has_containerd()) {
+            return Ok(());
+        }
+        let containerd = if change.has_containerd() { STAGED_CONTAINERD } else { "containerd" };
+        let found = match self.runtime_settings(containerd).await {
+            Err(JobResult::Failed(failure)) => Some(format!("is invalid ({}): correct it", failure.message)),
+            Err(stopped) => return Err(stopped),
+            Ok(_) if !self.is_install() => None,
+            Ok(settings) => problem(&settings, self.has_systemd_cgroups(), &self.target.version),
+        };
+        let Some(found) = found else {
+            self.reporter.line(format!("[runtime] keeping {CONFIG}, which Muster did not write or which was edited"));
+            return Ok(());
+        };
+        let other_fix = " and restart containerd, or set install.replaceRuntimeConfig in the pool to replace the file";
+        let message = format!("{CONFIG} {found}{}", if self.is_install() { other_fix } else { "" });
+        Err(failed(Cause::ContainerRuntime, message))
+    }
+
+    /// Returns the settings as the binary `containerd` reads them, with imports and defaults. Reads
+    /// only the file itself if containerd is not installed yet.
+    async fn runtime_settings(&self, containerd: &'static str) -> Result<Value, JobResult> {
+        let text = if containerd == STAGED_CONTAINERD || self.host.has_program(containerd) {
+            self.run(containerd, &["config", "dump"]).await?.join("\n").into()
+        } else {
+            read_text(self.host, CONFIG)
+        };
+        // The parser's full error quotes the line, which may hold a registry password.
+        toml::from_str(&text).map_err(|error: toml::de::Error| failed(Cause::ContainerRuntime, error.message()))
+    }
+
+    /// Returns the sandbox image that the installed containerd is configured with.
+    pub(in super::super) async fn configured_sandbox_image(&self) -> Result<Option<String>, JobResult> {
+        Ok(sandbox_image_of(&self.runtime_settings("containerd").await?).map(str::to_owned))
+    }
+
+    /// Checks that containerd has or can get the sandbox image of a configuration that is kept, because
+    /// a machine that uses a bundle may have no registry. Does nothing while containerd is not running.
+    pub(in super::super) async fn check_sandbox_image(&self, change: &RuntimeChange) -> Result<(), JobResult> {
+        if !self.uses_bundle() || change.config.is_some() || self.runtime().await == Runtime::Other {
+            return Ok(());
+        }
+        let Some(image) = self.configured_sandbox_image().await? else { return Ok(()) };
+        let is_absent = self.host.image_state(SOCKET, &image).await.is_ok_and(|state| state == ImageState::Absent);
+        if !is_absent || self.is_in_staged_archive(&image).await {
+            return Ok(());
+        }
+        match self.pull(SOCKET, &image).await {
+            Err(JobResult::Failed(failure)) => {
+                self.reporter.line(format!("[runtime] {}", failure.message));
+                let own = self.sandbox_image(&self.target.image_repository).await?;
+                let message = format!(
+                    "{CONFIG} selects the sandbox image {image}, which is not in the bundle and cannot be pulled: \
+                     change it to {own} and restart containerd, or set install.replaceRuntimeConfig in the pool to \
+                     replace the file"
+                );
+                Err(failed(Cause::ImagePull, message))
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Writes the configuration of `change`, after saving a file that the agent did not write.
+    pub(super) fn write_runtime_config(&self, change: &RuntimeChange) -> Result<(), JobResult> {
+        let current = read_text(self.host, CONFIG);
+        let Some(text) = change.config.as_ref().filter(|text| **text != *current) else { return Ok(()) };
+        if self.host.exists(CONFIG) && generated_body(&current).is_none() {
+            let copy = format!("{CONFIG}.{}.bak", checksum(&current));
+            let saved = self.host.read(CONFIG).and_then(|content| self.host.write_atomic(&copy, 0o600, &content));
+            saved.map_err(write_failure(&copy))?;
+            self.reporter.line(format!("[runtime] replacing {CONFIG}; the previous file is {copy}"));
+        }
+        self.reporter.line(format!("[install] {CONFIG}"));
+        self.host.write_atomic(CONFIG, 0o644, text.as_bytes()).map_err(write_failure(CONFIG))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cgroup_driver_must_match_unless_the_kubelet_asks_containerd_for_it() {
+        let generated = |systemd| toml::from_str::<Value>(&render("a/pause:1", systemd, false)).unwrap();
+        for (has, wanted) in [(true, true), (false, false), (true, false), (false, true)] {
+            assert_eq!(problem(&generated(has), wanted, "v1.34.3").is_none(), has == wanted);
+        }
+        let format_3 = serde_json::json!({ "version": 3 });
+        assert!(problem(&format_3, true, "v1.31.0").is_none() && problem(&format_3, true, "v1.30.3").is_some());
+    }
+}
