@@ -3557,7 +3557,7 @@ pub struct ApproveNodeRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApproveNodesRequest {
-    /// Each has its own request ID.
+    /// At most 1,000. Each has its own request ID.
     #[prost(message, repeated, tag = "1")]
     pub approvals: ::prost::alloc::vec::Vec<ApproveNodeRequest>,
 }
