@@ -41,6 +41,6 @@ bench directory="":
 manual:
     mdbook serve docs
 
-# Build the release agent: a static binary, optimised for size.
+# Build the release agent, a static binary that is optimised for size, and check its size.
 agent:
-    RUSTFLAGS="-C target-feature=+crt-static" cargo build --profile agent --bin muster-agent --target x86_64-unknown-linux-gnu
+    tests/packages/agent-size.sh

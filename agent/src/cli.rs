@@ -14,7 +14,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
-use tracing_subscriber::EnvFilter;
+use tracing::Level;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::session::error::Error;
 
@@ -281,23 +284,24 @@ async fn dispatch(command: Command) -> ExitCode {
 
 fn set_up_log(verbose: u8, format: LogFormat) {
     let default = match verbose {
-        0 => "info",
-        1 => "info,muster_agent=debug",
-        _ => "debug",
+        0 => Targets::new().with_default(Level::INFO),
+        1 => Targets::new().with_default(Level::INFO).with_target("muster_agent", Level::DEBUG),
+        _ => Targets::new().with_default(Level::DEBUG),
     };
-    let filter = environment::Environment::from_process().log.and_then(|text| EnvFilter::try_new(text).ok());
-    let log = tracing_subscriber::fmt()
+    // `EnvFilter` would link a regex engine, only to filter by the fields of spans.
+    let filter = environment::Environment::from_process().log.and_then(|text| text.parse::<Targets>().ok());
+    let registry = tracing_subscriber::registry().with(filter.unwrap_or(default));
+    let log = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
         .with_target(false)
         // Colour codes would make a journal or log file harder to search.
         .with_ansi(std::io::stderr().is_terminal())
         // Otherwise it would report a closed standard error on standard error, and panic.
-        .log_internal_errors(false)
-        .with_env_filter(filter.unwrap_or_else(|| EnvFilter::new(default)));
+        .log_internal_errors(false);
     // An error means that a logger is already installed.
     drop(match format {
-        LogFormat::Text => log.try_init(),
-        LogFormat::Json => log.json().flatten_event(true).try_init(),
+        LogFormat::Text => registry.with(log).try_init(),
+        LogFormat::Json => registry.with(log.json().flatten_event(true)).try_init(),
     });
 }
 

@@ -1,4 +1,4 @@
-# static.sh: builds static binaries for packages. Sourced by deploy/package.sh from the repository root.
+# static.sh: builds static binaries for packages. Sourced from the repository root.
 
 target=$(uname -m)-unknown-linux-gnu
 # Use the commit time for timestamps in binaries and packages.
@@ -9,8 +9,11 @@ build_static() {
   local program=$1 profile=$2 directory=$3
   # Keep the source and home directory paths out of the binary.
   local flags=(-Ctarget-feature=+crt-static "--remap-path-prefix=$PWD=muster" "--remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo")
+  local selection=(--bin "$program")
+  # Machines download the agent at every network boot. Without --package, Cargo also enables the features that the server needs.
+  [ "$program" != muster-agent ] || selection+=(--package muster-agent)
   # This variable allows spaces in paths, and RUSTFLAGS does not.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \
-    cargo build --locked --profile "$profile" --bin "$program" --target "$target"
+    cargo build --locked --profile "$profile" "${selection[@]}" --target "$target"
   cp "${CARGO_TARGET_DIR:-target}/$target/$profile/$program" "$directory/"
 }

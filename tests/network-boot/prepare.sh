@@ -9,8 +9,9 @@ mkdir -p "$OUT"
 [ -e "$OUT/image/image.cpio.zst" ] || "$HERE/image.sh" "$OUT/image"
 [ -n "${RELEASE:-}" ] || exit 0
 cd "$TOP"
-RUSTFLAGS="-C target-feature=+crt-static" cargo build --locked --profile agent --bin muster-agent --target x86_64-unknown-linux-gnu
-deploy/boot/build.sh "$OUT/release" "${CARGO_TARGET_DIR:-target}/x86_64-unknown-linux-gnu/agent/muster-agent"
+# shellcheck source=deploy/packages/static.sh
+. deploy/packages/static.sh
+mkdir -p "$OUT/static"
+build_static muster-agent agent "$OUT/static"
+deploy/boot/build.sh "$OUT/release" "$OUT/static/muster-agent"
 ls -l "$OUT/release"
-# Limit what a machine downloads in addition to its image.
-[ "$(stat -c %s "$OUT"/release/x86_64.cpio.gz)" -le $((3 * 1024 * 1024)) ] || { echo "the archive is larger than 3 MiB"; exit 1; }
