@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{ApplyClusterResponse, NodeList};
 use muster_proto::join::v1::{AgentMessage, agent_message::Message as FromAgent};
 use muster_server::{clusters, join::wire::report, nodes};
 use muster_state::command::{RecordHello, UpdateCluster};
-use muster_state::record::{Job, JobKind};
+use muster_state::record::{Job, JobKind, JobState};
 use muster_state::testing::{self, CLUSTER, NOW_MS};
 use muster_state::{CommandEnvelope, NodeId, Stamp, State};
 use prost::Message;
@@ -65,6 +65,7 @@ pub(crate) fn agent_messages(bytes: &[u8]) -> bool {
     let node = testing::control_plane(&mut state, "own", "cp1");
     let record = state.nodes.get_mut(&node).unwrap();
     (record.attempt, record.steps) = (1, Job::steps(&node, &[JobKind::Init], NOW_MS));
+    record.steps[0].state = JobState::Running;
     String::from_utf8_lossy(bytes).lines().all(|line| {
         let message = serde_json::from_str::<AgentMessage>(line).ok().and_then(|sent| received(&sent).ok());
         let command = message.and_then(|it| command(&state, &node, it.message?));
