@@ -67,6 +67,9 @@ impl State {
         // Without a cluster, any cluster's selector could decide where the machine goes.
         require(scope.includes(approval.cluster.as_ref()))?;
         self.check_candidate(scope, &approval.node)?;
+        if cfg!(feature = "planted-bug-no-scope-check") {
+            return Ok(());
+        }
         let machine = self.nodes.get(&approval.node).filter(|it| it.placement().is_none() && !approval.alongside);
         let mut replaced = machine.into_iter().flat_map(|machine| self.hardware_matches(&machine.facts));
         require_hardware(replaced.all(|(_, node)| scope.includes_node(self, node)))
