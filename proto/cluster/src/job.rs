@@ -160,7 +160,7 @@ impl JobKind {
             // A Node is not Ready until a network plugin is installed, which can take arbitrarily
             // long.
             Self::WaitReady => (JobScope::Join, 24 * 60),
-            Self::ReconcileControlPlane => (JobScope::Cluster, 5),
+            Self::ReconcileControlPlane => (JobScope::Cluster, 15),
             // Hundreds of machines may each download hundreds of MB from the same source.
             Self::PrepareUpdate | Self::InstallSoftware | Self::InstallOs => (JobScope::Cluster, 60),
             // A user waits for the plan that needs the result.

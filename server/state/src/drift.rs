@@ -68,7 +68,10 @@ impl State {
     /// Checks whether kubeadm has dropped a CA from a control-plane node's kubeconfigs, and nothing
     /// blocks the repair.
     pub fn is_ca_repair_due(&self, node: &Node, now_ms: u64) -> bool {
-        let has_work = node.drift.settings.is_outdated() && node.preflight.as_ref().is_some_and(lacks_ca);
+        // A failed repair may have restored the files, with its restarts still pending.
+        let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
+        let has_work = last.is_some_and(|job| job.state == JobState::Failed)
+            || (node.drift.settings.is_outdated() && node.preflight.as_ref().is_some_and(lacks_ca));
         let place = node.placement().filter(|_| has_work);
         let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else { return false };
         let is_in_the_way = |job: &Job| {

@@ -149,6 +149,8 @@ fn failed_attempt_to_correct_drift_on_a_machine_is_retried_after_a_delay() {
     let first = world.done(keep());
     world.done(Report::new(PLANES[0].into(), JobId::numbered(first), world::driver::failed("read-only file system")));
     assert!(world.apply(keep()).is_err());
+    // The files were restored before the job failed.
+    runs(&mut world, PLANES[0], "v1.37.0");
     world.now_ms = world.job(first).retry_at_ms();
     let second = world.done(keep());
     assert_eq!(world.job(second).failures, 1);

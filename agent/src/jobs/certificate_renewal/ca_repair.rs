@@ -12,16 +12,19 @@ use crate::report::JobResult;
 /// The precision of the kernel's process start times, in milliseconds.
 const START_SLACK_MS: u64 = 2_000;
 
-/// Restores the CAs of the kubeconfigs in `lost`, each given with the time at which kubeadm wrote
-/// it. Returns the static Pods that have started without the CAs.
+/// Returns the static Pods that have started without the CAs. `lost` has each kubeconfig's name and the
+/// time at which kubeadm wrote it.
+fn affected(host: &dyn Host, lost: &[(&str, u64)]) -> Vec<Pod> {
+    let lacks_ca = |pod: &Pod, lost_ms| pod.process(host).is_some_and(|it| it.started_ms + START_SLACK_MS >= lost_ms);
+    lost.iter().filter_map(|(name, lost_ms)| Pod::reading_once(name).filter(|pod| lacks_ca(pod, *lost_ms))).collect()
+}
+
+/// Restores the CAs of the kubeconfigs in `lost`, and returns the Pods to restart.
 fn restore(host: &dyn Host, lost: &[(&str, u64)]) -> Result<Vec<Pod>, JobResult> {
-    let mut pods = Vec::new();
-    for (name, lost_ms) in lost {
+    for (name, _) in lost {
         ca_bundles::restore_ca_bundle(host, name).map_err(write_failure(name))?;
-        let lacks_ca = |pod: &Pod| pod.process(host).is_some_and(|it| it.started_ms + START_SLACK_MS >= *lost_ms);
-        pods.extend(Pod::reading_once(name).filter(lacks_ca));
     }
-    Ok(pods)
+    Ok(affected(host, lost))
 }
 
 impl Kubeadm {
@@ -43,6 +46,8 @@ impl Kubeadm {
             format!("the second CA of {name} (lost {} s ago)", host.unix_ms().saturating_sub(*lost_ms) / 1000)
         };
         let summary = Vec::from_iter(lost.iter().map(describe)).join(", ");
+        // Record the restarts first, because a rollback changes the files' modification times.
+        transaction.replace_credentials(host, &[], async { Ok(affected(host, &lost)) }).await?;
         transaction.replace_credentials(host, &paths, async { restore(host, &lost) }).await?;
         match self.load_credentials(transaction, before, job, reporter).await {
             Err(JobResult::Failed(failure)) if !lost.is_empty() => {

@@ -236,6 +236,9 @@ impl Upgrade<'_> {
                 .map_err(write_failure(TRANSACTION))?;
             return Ok(format!("the update was not reverted, because {why}; backups are in {}", transaction.previous));
         }
+        // A user or a certificate renewal may have replaced a file again.
+        let mut changed = Vec::from_iter(transaction.files.keys().cloned());
+        changed.retain(|path| transaction.is_written && !transaction.restores(host, path));
         transaction.save(host, false).map_err(write_failure(TRANSACTION))?;
         let mut kept = transaction.kept(host, proof.is_intact(host));
         let mut pods = transaction.pods();
@@ -254,6 +257,10 @@ impl Upgrade<'_> {
         };
         let subject = if transaction.scope == Scope::Kubelet { "kubelet" } else { "control plane" };
         let except = if kept.is_empty() { "" } else { " except etcd's, whose cluster version may have risen" };
-        Ok(format!("the previous files were restored{except}, and the {subject} is {state}"))
+        let note = if changed.is_empty() { "" } else { "; changed since the update, and not restored: " };
+        Ok(format!(
+            "the previous files were restored{except}, and the {subject} is {state}{note}{}",
+            changed.join(", ")
+        ))
     }
 }

@@ -106,6 +106,7 @@ async fn ca_repair_restarts_the_affected_pod_exactly_once_after_a_crash_at_any_p
     for changes in 0.. {
         let (host, both) = mk_control_plane();
         host.world().renew("scheduler.conf").unwrap();
+        host.world().clock_ms = 60_000;
         let has_crashed = crash(&host, ReconcileControlPlane, changes).await;
         run(&host, ReconcileControlPlane).await.unwrap();
         assert_eq!(take_signals(&host), ["TERM kube-scheduler"], "{changes}");

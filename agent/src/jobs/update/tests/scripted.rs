@@ -152,6 +152,9 @@ pub(super) struct World {
     /// How often the running kubelet has started each static Pod again. `None` if no Pod may be
     /// terminated while the kubelet runs.
     pub(super) restarts_in_place: Option<BTreeMap<&'static str, i32>>,
+    /// The modification time of the files that are written next. Processes have started at 0.
+    pub(super) clock_ms: u64,
+    pub(super) written_ms: BTreeMap<String, u64>,
 }
 
 impl World {
@@ -161,6 +164,7 @@ impl World {
 
     pub(super) fn write(&mut self, path: &str, content: &str) {
         self.files.insert(path.to_owned(), content.to_owned());
+        self.written_ms.insert(path.to_owned(), self.clock_ms);
     }
 
     /// Returns the path of the installed binary `program`.
@@ -535,6 +539,9 @@ impl Host for Scripted {
     }
     fn port_in_use(&self, _: u16) -> bool {
         false
+    }
+    fn written_ms(&self, path: &str) -> u64 {
+        self.world().written_ms.get(path).copied().unwrap_or_default()
     }
     fn unix_ms(&self) -> u64 {
         1_000_000 + self.world().jobs * 1000
