@@ -39,6 +39,9 @@ pub async fn keep(server: Server) {
     if server.store.until(|change| matches!(change, Change::Server(_)), is_known).await.is_err() {
         return;
     }
+    if let Err(error) = server.snapshots.discard_leftovers().await {
+        tracing::warn!(%error, "failed to delete partial etcd snapshots");
+    }
     let watch = server.store.watch(|change| matches!(change, Change::Cluster(_) | Change::Server(_)));
     let mut pacer = Pacer::new("etcd snapshots", &server.snapshots.files, watch);
     let (mut last, mut verified) = (None, Instant::now());
@@ -109,7 +112,12 @@ async fn reconcile_once(server: &Server, wanted: &[Wanted]) -> anyhow::Result<()
     let store = &server.snapshots;
     let listing = store.files.list().await?;
     let local = &listing.complete;
-    let fitting = fitting(wanted, local, store.files.available_bytes().await?);
+    let mut available = store.files.available_bytes().await?;
+    // A partial copy already occupies some of the space that its snapshot needs.
+    for it in wanted.iter().filter(|it| !local.contains(&it.snapshot.key.id)) {
+        available += i128::from(store.files.work(&it.snapshot.key.id, |file| Ok(file.partial_bytes())).await?);
+    }
+    let fitting = fitting(wanted, local, available);
     // Read the state after the disk, so that it includes every snapshot that has started to arrive.
     let (pending, now) = server.store.read(|state| {
         let pending = state.clusters.values().filter_map(|cluster| cluster.snapshots.pending.as_ref());

@@ -137,6 +137,17 @@ impl Store {
         cancel.await
     }
 
+    /// Deletes the partial files of an earlier process. Each upload has its own file key, so its file cannot
+    /// be continued from another server's copy.
+    pub(super) async fn discard_leftovers(&self) -> io::Result<()> {
+        for id in self.files.list().await?.all {
+            let (uploads, name) = (Arc::clone(&self.uploads), id.clone());
+            let is_running = move || uploads.lock().contains_key(&name);
+            self.files.work(&id, move |file| if is_running() { Ok(()) } else { file.discard_partial() }).await?;
+        }
+        Ok(())
+    }
+
     /// Deletes a snapshot, whether complete or partial.
     pub(super) async fn remove(&self, id: &str) -> io::Result<()> {
         self.cancel_upload(id).await?;
@@ -171,6 +182,17 @@ impl Store {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn partial_file_of_an_earlier_process_is_discarded() {
+        let (temp_dir, [whole, partial]) = (tempfile::tempdir().unwrap(), ["a", "b"].map(|it| it.repeat(64)));
+        let store = Store::new(temp_dir.path(), 1, 0);
+        store.put(&whole, (2, Digest(Sha256::digest(b"ab").into())), b"ab".as_slice()).unwrap();
+        store.files.work(&partial, |file| file.write(0, b"a")).await.unwrap();
+        assert_eq!(store.files.work(&partial, |file| Ok(file.partial_bytes())).await.unwrap(), 1);
+        store.discard_leftovers().await.unwrap();
+        assert_eq!(Vec::from_iter(store.files.list().await.unwrap().all), [whole]);
+    }
 
     #[test]
     fn failed_snapshot_write_leaves_no_file() {

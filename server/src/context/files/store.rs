@@ -261,6 +261,11 @@ impl StoredFile {
         files::remove(&self.paths()[1])
     }
 
+    /// Returns the size of the partial file, or 0 if there is none.
+    pub(crate) fn partial_bytes(&self) -> u64 {
+        fs::metadata(&self.paths()[1]).map_or(0, |it| it.len())
+    }
+
     /// Checks whether the file may belong to an upload that can still be resumed.
     pub(crate) fn is_awaiting_record(&self) -> bool {
         // A modification time in the future counts as recent.
