@@ -76,9 +76,13 @@ async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) ->
 async fn export(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let mut block = String::new();
     read(ExportAuditRequest { since: None }, session, |line| {
+        // An empty last block would be printed as an empty line after the signature.
+        if block.len() >= BLOCK_BYTES {
+            console.data(&std::mem::take(&mut block))?;
+        }
         block.push_str(&line);
         block.push('\n');
-        if block.len() < BLOCK_BYTES { Ok(()) } else { console.data(&std::mem::take(&mut block)) }
+        Ok(())
     })
     .await?;
     console.data(&block)

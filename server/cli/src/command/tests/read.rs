@@ -351,6 +351,13 @@ async fn audit_list_prints_a_table_and_audit_export_prints_the_log_unchanged() {
 }
 
 #[tokio::test]
+async fn audit_export_that_ends_with_a_full_block_has_no_empty_line() {
+    let line = "x".repeat(100_000);
+    let exported = run("audit export", World { audit: vec![line.clone(); 2], ..mk_world() }).await;
+    assert!(exported.out == format!("{line}\n{line}\n"));
+}
+
+#[tokio::test]
 async fn dashboard_link_goes_to_stdout_and_instructions_to_stderr() {
     let result = run("dashboard --link", World::default()).await;
     assert_eq!(result.out, "https://m/sign-in?code=1\n");
