@@ -32,6 +32,7 @@ section "check the cluster"
 kubectl get nodes -o wide
 check "no control plane runs an etcd" "$(node exec n1 ls /etc/kubernetes/manifests | grep -c etcd || true)$(node exec n2 ls /etc/kubernetes/manifests | grep -c etcd || true)" 00
 check "no etcd CA was written" "$(node exec n2 sh -c 'ls /etc/kubernetes/pki/etcd 2>/dev/null | wc -l')" 0
-check_eventually 30 "the conditions of etcd do not apply" NotApplicable/ExternalEtcd condition EtcdQuorum
+check_eventually 30 "the API servers show etcd's quorum" True/QuorumAvailable condition EtcdQuorum
+check_eventually 30 "the other conditions of etcd do not apply" 3 count '^Etcd[A-Za-z]* NotApplicable/ExternalEtcd' conditions
 check_approvals
 EXTERNAL_ETCD=1 verify_cluster 2 1
