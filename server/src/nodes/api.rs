@@ -124,8 +124,8 @@ pub(crate) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcRe
     let (workers_only, scope) = (workers_only(server, &request), scope(server, &request)?);
     let list_request = read_request(request)?;
     let (size, token) = (list_request.page_size, list_request.page_token.clone());
-    let filter = server.store.read(|state| Filter::of(state, list_request, workers_only)).map_err(operation_status)?;
-    let filter = filter.within(scope);
+    let filter =
+        server.store.read(|state| Filter::of(state, scope, list_request, workers_only)).map_err(operation_status)?;
     let (items, next_page_token) =
         page(filter.ids(server), (size, &token), NodeId::to_string, |id| filter.view(server, id));
     Ok(Response::new(NodeList { items, next_page_token }))
@@ -149,13 +149,14 @@ pub(crate) struct Filter {
 impl Filter {
     /// Returns a filter that matches all nodes, to render one that the caller was authorised to change.
     fn everything() -> Self {
-        Self::default().within(UserScope::Fleet)
+        Self { scope: UserScope::Fleet, ..Self::default() }
     }
 
     /// Parses a filter. An ambiguous id prefix is rejected. An unknown name or id is accepted,
     /// because that node may appear later.
     pub(crate) fn of(
         state: &State,
+        scope: UserScope,
         list_request: ListNodesRequest,
         workers_only: bool,
     ) -> Result<Self, OperationError> {
@@ -166,22 +167,17 @@ impl Filter {
         };
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
-            selector: NodeSelector::parse(state, "node", &node)?,
+            selector: NodeSelector::parse(state, &scope, "node", &node)?,
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
             phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
             suggest_name_for: suggest_name_for.split_once('/').map(resolve_pool).transpose()?,
             workers_only,
-            scope: UserScope::default(),
+            scope,
             role: (!role.is_empty())
                 .then(|| role.parse().map_err(|err| OperationError::invalid("role", err)))
                 .transpose()?,
         })
-    }
-
-    /// Limits the filter to the nodes in `scope`.
-    pub(crate) fn within(self, scope: UserScope) -> Self {
-        Self { scope, ..self }
     }
 
     /// Returns the ids of the nodes that may match the filter.

@@ -209,5 +209,6 @@ pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> Appr
         undo: false,
         force: false,
         workers_only: false,
+        ignores_other_clusters: false,
     }
 }

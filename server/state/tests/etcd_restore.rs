@@ -29,13 +29,13 @@ fn connect(world: &mut World, node: &NodeId) {
     let _ = world.apply(RecordHello { stream: Some(STREAM), ..world::hello(node, world.node(node).facts.clone()) });
 }
 
-fn disconnect(world: &mut World, node: &NodeId) {
+pub(crate) fn disconnect(world: &mut World, node: &NodeId) {
     let _ = world.apply(RecordDisconnection { node: node.clone(), stream: STREAM, how: StreamEnd::Silent });
 }
 
 /// Returns a cluster with 3 control planes (machines 1 to 3), 2 workers and snapshot 1. Machine 6
 /// awaits approval.
-fn with_snapshot() -> World {
+pub(crate) fn with_snapshot() -> World {
     let mut world = World::busy();
     world.settle();
     world.done(world::record_server(1));

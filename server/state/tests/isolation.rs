@@ -205,6 +205,38 @@ fn hardware_identifiers_do_not_clear_a_removal_in_another_cluster() {
 }
 
 #[test]
+fn another_clusters_claim_to_the_hardware_of_a_control_plane_does_not_block_its_restore() {
+    for is_approved in [false, true] {
+        let mut world = etcd_restore::with_snapshot();
+        world.done(world::create("c2"));
+        world.done(world::token("other", "c2", "queue", None, 1));
+        world.done(enrolment(20, 1, "other"));
+        let twin = ApproveNode { alongside: true, ..approval(&world, 20, "d1") };
+        let denial = DenyNode { node: id(20), reason: String::new() };
+        as_team(&mut world, if is_approved { Command::from(twin) } else { denial.into() }).unwrap();
+        etcd_restore::disconnect(&mut world, &id(1));
+        world.done(world::token("own", "c1", "queue", None, 1));
+        world.done(enrolment(21, 1, "own"));
+        let ApproveNode { node, key, facts_revision, .. } = world.approval(&id(21));
+        let machines = vec![RestoreMachine { node, key, facts_revision }];
+        let restore = RestoreCluster { machines, ..etcd_restore::restore(&["cp1"]) };
+        submit(&mut world, UserScope::Clusters(["c1".into()].into()), restore).unwrap();
+        assert!(world.node(&id(21)).is_control_plane());
+        assert!(world.state.nodes.contains_key(&id(20)) || world.state.removed_nodes.contains_key(&id(20)));
+    }
+}
+
+#[test]
+fn cluster_administrator_cannot_clear_a_denial_for_the_whole_fleet() {
+    let mut world = mk_fleet();
+    world.done(world::enrol(20, None));
+    world.done(DenyNode { node: id(20), reason: String::new() });
+    world.done(enrolment(21, 20, "queue"));
+    let approval = approval(&world, 21, "d1");
+    assert!(is_outside_scope(&as_team(&mut world, approval)));
+}
+
+#[test]
 fn removals_do_not_evict_the_records_of_another_cluster() {
     let mut world = mk_fleet();
     let (state, now_ms) = (&mut world.state, world.now_ms);

@@ -227,6 +227,7 @@ fn user_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
                 undo: false,
                 force: false,
                 workers_only: false,
+                ignores_other_clusters: false,
             }
             .into()
         }

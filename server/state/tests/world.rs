@@ -142,6 +142,7 @@ impl World {
             undo: false,
             force: false,
             workers_only: false,
+            ignores_other_clusters: false,
         }
     }
 }

@@ -251,14 +251,19 @@ fn cluster_administrator_cannot_take_the_hardware_of_another_clusters_node() -> 
         let copy = nodes["items"].as_array().into_iter().flatten().find(|it| it["keyFingerprint"] == *fingerprint);
         copy.and_then(|it| it["id"].as_str()).map(str::to_owned).ok_or_else(|| nodes.to_string())
     })?;
-    let assert_refused = |option| {
+    let approve = |option| {
         let place = ["--cluster=own", "--pool=w", "--name=w1", "--fingerprint", &fingerprint, "--force", "--yes"];
-        let approval = as_team(&[&["node", "approve", &id, option], &place[..]].concat())?;
-        ensure!(approval.code != 0 && approval.stderr.contains("outside your clusters"), "{approval:?}");
-        Ok(())
+        as_team(&[&["node", "approve", &id, option], &place[..]].concat())
     };
-    assert_refused("--replace")?;
-    // The approval would clear the record that keeps the removed machine out.
+    let approval = approve("--replace")?;
+    ensure!(approval.code != 0 && approval.stderr.contains("outside your clusters"), "{approval:?}");
+    // The approval keeps the record that keeps the removed machine out of its cluster.
     server.done(&["node", "remove", "victim-cp", "--forget", "--force", "--yes"])?;
-    assert_refused("--alongside")
+    let approval = approve("--alongside")?;
+    ensure!(approval.code == 0, "{approval:?}");
+    machines[1].run(&server.endpoint()?, None, &[])?;
+    eventually("the removal is still recorded", MEDIUM_TIMEOUT, || {
+        let nodes = server.done(&["get", "nodes"]).map_err(|error| format!("{error:#}"))?;
+        if nodes.contains("was removed as victim-cp") { Ok(()) } else { Err(nodes) }
+    })
 }

@@ -68,7 +68,7 @@ impl Within<'_> {
     }
 
     fn node(&self, text: &mut String) -> Outcome {
-        let mut found = resolve::find_nodes(self.state, "node", text).unwrap_or_default();
+        let mut found = resolve::find_nodes(self.state, self.scope, "node", text).unwrap_or_default();
         found.retain(|node| self.scope.includes_node(self.state, node));
         *text = match found[..] {
             [] => return Err(not_found("node", text)),

@@ -74,19 +74,19 @@ impl Filter {
             "" => list_request.after,
             token => token.parse().map_err(invalid)?,
         };
-        let filter = server.store.read(|state| Self::of(state, list_request)).map_err(operation_status)?;
-        Ok((Self { scope, ..filter }, after))
+        let filter = server.store.read(|state| Self::of(state, scope, list_request)).map_err(operation_status)?;
+        Ok((filter, after))
     }
 
-    fn of(state: &State, list_request: ListEventsRequest) -> Result<Self, OperationError> {
+    fn of(state: &State, scope: UserScope, list_request: ListEventsRequest) -> Result<Self, OperationError> {
         let ListEventsRequest { cluster, node, since, server, .. } = list_request;
         let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
-            node: NodeSelector::parse(state, "node", &node)?,
+            node: NodeSelector::parse(state, &scope, "node", &node)?,
             server: (server != 0).then_some(server),
             since_ms: wire::time::millis(since),
-            scope: UserScope::default(),
+            scope,
         })
     }
 

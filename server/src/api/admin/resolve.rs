@@ -2,7 +2,7 @@
 
 use muster_state::{
     ClusterId, NodeId, NodeName, State,
-    record::{Cluster, Node},
+    record::{Cluster, Node, UserScope},
 };
 
 use crate::context::OperationError;
@@ -62,23 +62,33 @@ pub(crate) fn cluster_id(state: &State, field: &str, text: &str) -> Result<Clust
 }
 
 /// Finds nodes by id, name or unique id prefix. Several nodes can match, because names are unique
-/// only within a cluster.
-pub(super) fn find_nodes<'a>(state: &'a State, field: &str, text: &str) -> Result<Vec<&'a Node>, OperationError> {
+/// only within a cluster. A name outside `scope` hides no id prefix.
+pub(super) fn find_nodes<'a>(
+    state: &'a State,
+    scope: &UserScope,
+    field: &str,
+    text: &str,
+) -> Result<Vec<&'a Node>, OperationError> {
     if let Some(node) = state.nodes.get(&NodeId::from(text)) {
         return Ok(vec![node]);
     }
+    let is_visible = |node: &&Node| scope.includes_node(state, node);
     let is_named = |node: &&Node| node.placement().is_some_and(|placement| placement.name.as_str() == text);
-    let named: Vec<&Node> = state.nodes.values().filter(is_named).collect();
+    let named: Vec<&Node> = state.nodes.values().filter(is_named).filter(is_visible).collect();
     if !named.is_empty() || text.len() < PREFIX_MIN {
         return Ok(named);
     }
     let from = state.nodes.range(NodeId::from(text)..);
     let starting = from.map(|(_, node)| node).take_while(|node| node.id.as_str().starts_with(text));
-    let mut found: Vec<&Node> = starting.collect();
+    let mut found: Vec<&Node> = starting.filter(is_visible).collect();
     if let [only] = found[..] {
         // The prefix is ambiguous if it is also another node's hostname or serial number.
         found.extend(
-            state.nodes.values().filter(|other| other.id != only.id && reports_hostname_or_serial(other, text)),
+            state
+                .nodes
+                .values()
+                .filter(is_visible)
+                .filter(|other| other.id != only.id && reports_hostname_or_serial(other, text)),
         );
     }
     Ok(at_most_one(field, text, found, describe)?.into_iter().collect())
@@ -89,7 +99,7 @@ pub(crate) fn node<'a>(state: &'a State, field: &str, text: &str) -> Result<&'a 
     if text.is_empty() {
         return Err(OperationError::invalid(field, "is required: a node's name, id or unique id prefix"));
     }
-    at_most_one(field, text, find_nodes(state, field, text)?, describe)?
+    at_most_one(field, text, find_nodes(state, &UserScope::Fleet, field, text)?, describe)?
         .ok_or_else(|| OperationError::NotFound(format!("there is no node {text:?}; see `muster get nodes`")))
 }
 
@@ -121,10 +131,16 @@ impl NodeSelector {
     ///
     /// If no node has that name or id, `text` is matched against the hostnames and serial numbers
     /// that nodes report. A node can falsify these, so use the result only in read-only requests.
-    pub(crate) fn parse(state: &State, field: &str, text: &str) -> Result<Option<Self>, OperationError> {
-        let mut found = find_nodes(state, field, text)?;
+    pub(crate) fn parse(
+        state: &State,
+        scope: &UserScope,
+        field: &str,
+        text: &str,
+    ) -> Result<Option<Self>, OperationError> {
+        let mut found = find_nodes(state, scope, field, text)?;
         if found.is_empty() {
-            found.extend(state.nodes.values().filter(|node| reports_hostname_or_serial(node, text)));
+            let visible = state.nodes.values().filter(|node| scope.includes_node(state, node));
+            found.extend(visible.filter(|node| reports_hostname_or_serial(node, text)));
         }
         let ids: Vec<_> = found.into_iter().map(|node| node.id.clone()).collect();
         let selector = if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) };

@@ -112,6 +112,7 @@ pub(super) fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNo
         undo,
         force,
         workers_only: true,
+        ignores_other_clusters: false,
     })
 }
 

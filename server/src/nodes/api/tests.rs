@@ -15,7 +15,7 @@ fn matching_ids(state: &State, node: &str, cluster: &str, phase: &str) -> Vec<St
 }
 
 fn ids_for_request(state: &State, list_request: ListNodesRequest) -> Vec<String> {
-    let filter = Filter::of(state, list_request, false).unwrap().within(UserScope::Fleet);
+    let filter = Filter::of(state, UserScope::Fleet, list_request, false).unwrap();
     state.nodes.values().filter(|node| filter.matches(state, node)).map(|node| node.id.to_string()).collect()
 }
 
@@ -46,7 +46,7 @@ fn pool_and_role_filters_include_pending_nodes() {
     assert_eq!(ids_for_request(&state, of("cp", "")), [A]);
     assert_eq!(ids_for_request(&state, of("", "worker")), [B]);
     assert!(ids_for_request(&state, of("cp", "worker")).is_empty());
-    assert!(Filter::of(&state, of("", "master"), false).is_err());
+    assert!(Filter::of(&state, UserScope::Fleet, of("", "master"), false).is_err());
     let to = Suggestion { cluster: CLUSTER.into(), pool: "cp".into(), name: None };
     let waits = ApprovalStatus::Pending { suggested: Some(to), from: String::new(), conflict: None };
     state.nodes.get_mut(&C.into()).unwrap().approval_status = waits;
@@ -70,7 +70,7 @@ fn name_filter_falls_back_to_hostnames_if_no_node_has_the_given_name() {
 fn node_name_filter_matches_a_node_that_is_added_after_the_filter_was_created() {
     let mut state = mk_state();
     let list_request = ListNodesRequest { node: "cp-1".into(), ..ListNodesRequest::default() };
-    let filter = Filter::of(&state, list_request, false).unwrap().within(UserScope::Fleet);
+    let filter = Filter::of(&state, UserScope::Fleet, list_request, false).unwrap();
     let node = control_plane(&mut state, A, "cp-1");
     assert!(filter.matches(&state, &state.nodes[&node]));
 }
@@ -80,7 +80,7 @@ fn error_for_an_invalid_filter_names_the_invalid_field() {
     let state = mk_three();
     let refusal = |node: &str, cluster: &str, phase: i32| {
         let list_request = ListNodesRequest { node: node.into(), cluster: cluster.into(), phase, ..Default::default() };
-        Filter::of(&state, list_request, false).unwrap_err().to_string()
+        Filter::of(&state, UserScope::Fleet, list_request, false).unwrap_err().to_string()
     };
     assert!(refusal("6e0f3a51", "", 0).starts_with("node: "));
     assert!(refusal("", "other", 0).contains("no cluster"));

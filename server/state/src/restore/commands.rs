@@ -204,6 +204,7 @@ impl RestoreCluster {
             // Otherwise, the approval of a sole control plane's machine would undo its removal.
             force: true,
             workers_only: false,
+            ignores_other_clusters: true,
         };
         approval.apply(state, context)
     }

@@ -75,13 +75,13 @@ impl State {
         require_hardware(replaced.all(|(_, node)| scope.includes_node(self, node)))
     }
 
-    /// Checks a machine that a command would approve. It reports its hardware identifiers itself, so
-    /// they must not be those of a machine that was removed or denied outside the scope.
+    /// Checks a machine that a command would approve. The approval must not clear the record of a machine
+    /// that was denied for the whole fleet. It keeps another cluster's record, which therefore is no obstacle.
     fn check_candidate(&self, scope: &UserScope, id: &NodeId) -> Result<(), Refusal> {
         let Some(machine @ Node { identity, facts, .. }) = self.nodes.get(id) else { return Ok(()) };
         require(scope.includes_node(self, machine))?;
         let mut removed = self.find_removed(&identity.key, facts).filter(|_| machine.placement().is_none());
-        require_hardware(removed.all(|(_, it)| it.keys.contains(&identity.key) || scope.includes(it.cluster.as_ref())))
+        require_hardware(removed.all(|(_, it)| it.keys.contains(&identity.key) || it.cluster.is_some()))
     }
 }
 

@@ -140,6 +140,7 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         undo: false,
         force: false,
         workers_only: false,
+        ignores_other_clusters: false,
     };
     let plain_approve = ApproveNode { cluster: None, pool: None, name: None, replace: false, ..approve.clone() };
     let renew =

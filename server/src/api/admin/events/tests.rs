@@ -70,7 +70,7 @@ fn events_are_filtered_by_cluster_node_and_time() {
             server: 0,
             ..Default::default()
         };
-        Filter { scope: UserScope::Fleet, ..Filter::of(&state, list_request).unwrap() }
+        Filter::of(&state, UserScope::Fleet, list_request).unwrap()
     };
     let events = |filter: &Filter| Page::of(&state, filter, 0).events;
     for name in ["cp-1", A, "6e0f3a51"] {
@@ -93,7 +93,7 @@ fn events_of_removed_node_are_found_by_id() {
     control_plane(&mut state, A, "cp-1");
     state.nodes.clear();
     let list_request = ListEventsRequest { node: A.into(), ..ListEventsRequest::default() };
-    let page = Page::of(&state, &Filter { scope: UserScope::Fleet, ..Filter::of(&state, list_request).unwrap() }, 0);
+    let page = Page::of(&state, &Filter::of(&state, UserScope::Fleet, list_request).unwrap(), 0);
     assert!(
         !page.events.is_empty() && page.events.iter().all(|event| event.node_id == A && event.node_name.is_empty())
     );

@@ -1,3 +1,4 @@
+use muster_state::record::ApprovalStatus;
 use muster_state::testing::{CLUSTER, control_plane, mk_state, pending};
 
 use super::*;
@@ -60,7 +61,7 @@ fn id_prefix_shorter_than_eight_characters_does_not_match_a_node() {
     for text in ["d", "db01", "db01caf"] {
         assert!(matches!(node(&state, "node", text), Err(OperationError::NotFound(_))), "{text}");
         let selected = |state: &State| -> Vec<NodeId> {
-            let selector = NodeSelector::parse(state, "node", text).unwrap().unwrap();
+            let selector = NodeSelector::parse(state, &UserScope::Fleet, "node", text).unwrap().unwrap();
             state.nodes.values().filter(|node| selector.matches_node(node)).map(|node| node.id.clone()).collect()
         };
         assert!(selected(&state).is_empty(), "{text}");
@@ -81,10 +82,21 @@ fn lookup_is_ambiguous_if_text_matches_the_id_prefix_of_one_node_and_the_hostnam
 }
 
 #[test]
+fn name_in_another_cluster_hides_no_id_prefix() {
+    let (mut state, own) = (mk_state(), UserScope::Clusters([CLUSTER.into()].into()));
+    control_plane(&mut state, A, "cp-1");
+    let other = control_plane(&mut state, "db01cafe-0000-4000-8000-000000000003", &A[..8]);
+    if let ApprovalStatus::Admitted(place) = &mut state.nodes.get_mut(&other).unwrap().approval_status {
+        place.cluster = "other".into();
+    }
+    assert_eq!(find_nodes(&state, &own, "node", &A[..8]).unwrap()[0].id, A.into());
+}
+
+#[test]
 fn node_lookup_ignores_a_name_that_the_node_requested_but_was_not_assigned() {
     let mut state = mk_two();
     state.nodes.get_mut(&B.into()).unwrap().facts.wanted_node_name = "cp-2".into();
-    assert!(find_nodes(&state, "node", "cp-2").unwrap().is_empty());
+    assert!(find_nodes(&state, &UserScope::Fleet, "node", "cp-2").unwrap().is_empty());
 }
 
 #[test]

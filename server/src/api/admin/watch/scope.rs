@@ -54,7 +54,7 @@ impl Scope {
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
             let nodes = request.nodes.unwrap_or_default();
             let nodes = if cluster.is_some() { ListNodesRequest { cluster: request.cluster, ..nodes } } else { nodes };
-            let nodes = nodes::api::Filter::of(state, nodes, role < UserRole::Admin)?.within(within.clone());
+            let nodes = nodes::api::Filter::of(state, within.clone(), nodes, role < UserRole::Admin)?;
             Ok(Self { server: server.clone(), kinds, cluster, nodes, role, within })
         })
     }

@@ -45,6 +45,10 @@ pub struct ApproveNode {
     /// an administrator.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub workers_only: bool,
+    /// Whether to ignore other clusters' nodes that have the same hardware identifiers. Set by a restore
+    /// or a replacement, which another cluster must not be able to block.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub ignores_other_clusters: bool,
 }
 
 impl ApproveNode {
@@ -64,6 +68,7 @@ impl ApproveNode {
             // The machine joins as a new node, even if its own earlier removal could be undone.
             force: true,
             workers_only: false,
+            ignores_other_clusters: true,
         }
     }
 
@@ -238,7 +243,10 @@ impl ApproveNode {
     /// set.
     fn replaced(&self, state: &State, node: &Node, to: &Placement) -> Result<Vec<NodeId>, Refusal> {
         let mut replaced: Vec<NodeId> = Vec::new();
-        for (what, other) in state.hardware_matches(&node.facts).into_iter().filter(|_| !self.alongside) {
+        let is_ignored = |other: &Node| {
+            self.alongside || (self.ignores_other_clusters && state.owner_of(other) != Some(&to.cluster))
+        };
+        for (what, other) in state.hardware_matches(&node.facts).into_iter().filter(|(_, it)| !is_ignored(it)) {
             if !self.replace && other.attached.is_some() && other.probed_ms.is_none() {
                 let problem = msg::duplicate_is_connected(&what, &other.label());
                 return Err(Refusal::WrongPhase { phase: node.phase, problem });
