@@ -323,7 +323,7 @@ mod tests {
         for field in 0..9_000 {
             writeln!(
                 text,
-                "{:40}f{field}: {{ type: string, description: Field {field} is described at some length here, as the fields of real definitions are described. }}",
+                "{:40}f{field}: {{ type: string, description: Field {field} is described at some length here just as the fields of real definitions are described. }}",
                 ""
             )
             .unwrap();

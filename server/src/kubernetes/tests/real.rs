@@ -199,7 +199,7 @@ fn check_dry_run_deletion(lab: &Lab) {
     let mut foreign = own.clone();
     foreign["stringData"]["auth-extra-groups"] = "system:bootstrappers:kubeadm:default-node-token".into();
     lab.apply(&foreign);
-    assert!(tried("bootstrap-token-drydry").unwrap_err().contains("touches bootstrap tokens"));
+    assert!(tried("bootstrap-token-drydry").unwrap_err().contains("may change only bootstrap tokens"));
 }
 
 /// Checks that a token deleted from the cluster is detected after a reconnect.
@@ -301,7 +301,7 @@ fn check_link_permissions(lab: &Lab, world: &World) {
     create(&secret("kubeadm-certs", "Opaque", own)).unwrap();
     create(&secret("bootstrap-token-abcdef", token, own)).unwrap();
     lab.apply(&secret("bootstrap-token-fedcba", "Opaque", own));
-    assert!(delete("bootstrap-token-fedcba").unwrap_err().contains("touches bootstrap tokens"));
+    assert!(delete("bootstrap-token-fedcba").unwrap_err().contains("may change only bootstrap tokens"));
     for own in ["bootstrap-token-abcdef", "bootstrap-token-nothing", "kubeadm-certs"] {
         delete(own).unwrap();
     }

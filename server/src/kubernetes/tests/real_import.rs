@@ -135,7 +135,7 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
         "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "foreign", "namespace": "kube-system" }, "type": "Opaque",
     });
     until("the policy", async || match lab.kubectl(Some(&account), &["create", "-f", "-"], &foreign) {
-        Err(refused) if refused.contains("no other Secret") => Ok(()),
+        Err(refused) if refused.contains("may create only expiring bootstrap tokens") => Ok(()),
         other => Err(other),
     })
     .await;
@@ -147,7 +147,7 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
                       "annotations": { "kubernetes.io/service-account.name": "clusterrole-aggregation-controller" } },
     });
     let refused = lab.kubectl(Some(&account), &["create", "-f", "-"], &climbs).unwrap_err();
-    assert!(refused.contains("no other Secret"), "{refused}");
+    assert!(refused.contains("may create only expiring bootstrap tokens"), "{refused}");
     let other = Kubeconfig { login: KubeconfigCredentials::Token(account.into()), ..kubeconfig };
     let request = Request {
         caller: "ann".into(),
