@@ -4,6 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use muster_cluster::JobArgument;
 use muster_trust::sealing::SealedToNode;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -56,8 +57,8 @@ pub struct Step {
     pub payload: Option<SealedToNode>,
     /// The job's timeout, or `None` for the default of its kind.
     pub limit: Option<Duration>,
-    /// A non-secret argument whose meaning depends on the job kind. May be empty.
-    pub argument: String,
+    /// The job's non-secret input, or the reason why it cannot be read. The job then fails.
+    pub argument: Result<JobArgument, String>,
 }
 
 /// The work that the server currently assigns to this machine.

@@ -22,7 +22,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_cluster::{Cause, JobArgument};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -53,8 +53,8 @@ pub struct Job {
     pub kubernetes_version: String,
     /// The decrypted files and secrets that the server sent for this job.
     pub payload: Payload,
-    /// A non-secret argument whose meaning depends on the job kind. May be empty.
-    pub argument: String,
+    /// The job's non-secret input.
+    pub argument: JobArgument,
     /// The path of the kubeadm configuration file, if an earlier step of the join wrote one.
     pub config_path: Option<String>,
     /// The job's timeout, or `None` for the default of its kind.
@@ -63,6 +63,15 @@ pub struct Job {
     pub state_dir: PathBuf,
     /// The token that cancels the job.
     pub stop: CancellationToken,
+}
+
+impl Job {
+    /// Returns the failure of a job whose kind needs another type of argument.
+    fn wrong_argument(&self) -> Failure {
+        let (kind, found) = (self.kind, <&str>::from(&self.argument));
+        let message = format!("the server sent the wrong type of argument for {kind}: {found}");
+        Failure::untouched(Cause::PayloadUnreadable, message)
+    }
 }
 
 /// An event that a running job sends to the agent's main loop.

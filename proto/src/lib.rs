@@ -41,7 +41,7 @@ mod timestamp;
 pub mod tunnel;
 
 pub use admin_client::AdminClient;
-pub use job_input::convert;
+pub use job_input::{convert, decode_argument, encode_argument};
 pub use json::{FactsJson, Json, PreflightJson, Struct};
 pub use service::RpcFuture;
 

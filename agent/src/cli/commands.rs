@@ -4,6 +4,7 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use muster_cluster::JobArgument;
 use muster_cluster::facts::Row;
 use sd_notify::NotifyState;
 use tokio::signal::unix::{SignalKind, signal};
@@ -262,7 +263,7 @@ pub(super) async fn reset(dirs: &DirectoryArgs, yes: bool, force: bool) -> ExitC
         node_name: String::new(),
         kubernetes_version: String::new(),
         payload: Payload::default(),
-        argument: if force { invoking_user() } else { String::new() },
+        argument: if force { JobArgument::Text(invoking_user()) } else { JobArgument::None },
         config_path: None,
         limit: None,
         state_dir: dirs.state_dir.clone(),

@@ -3,8 +3,8 @@
 
 mod ca_repair;
 
-use muster_cluster::Cause;
 use muster_cluster::certificates::{CertificateKind, DAY_MS};
+use muster_cluster::{Cause, JobArgument};
 
 use crate::clients::api;
 use crate::host::static_pods::{API, Pod};
@@ -47,8 +47,7 @@ impl Kubeadm {
     async fn renew(&self, job: &Job, reporter: &JobReporter) -> Result<String, JobResult> {
         let host = self.host.as_ref();
         self.check_no_kubeadm()?;
-        let settings = serde_json::from_str(&job.argument)
-            .map_err(|_| failed(Cause::PayloadUnreadable, "the server sent no settings for the new certificates"))?;
+        let JobArgument::Renewal(settings) = job.argument else { return Err(JobResult::Failed(job.wrong_argument())) };
         let before = self.health_before().await;
         let (transaction, count) =
             Box::pin(self.renew_leaves(settings, |leaves| affected_pods(host, leaves), job, reporter)).await?;

@@ -17,9 +17,9 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use muster_cluster::Cause;
 use muster_cluster::etcd::DataIdentity;
 use muster_cluster::restore::{SnapshotInfo, SnapshotJob};
+use muster_cluster::{Cause, JobArgument};
 use muster_trust::snapshot::Preamble;
 use serde_json::json;
 use tokio::io::AsyncReadExt as _;
@@ -62,17 +62,18 @@ pub(crate) async fn take(source: Source<'_>, job: &Job, reporter: &JobReporter) 
 async fn copy_and_send(source: Source<'_>, job: &Job, reporter: &JobReporter) -> Result<(), Failure> {
     let unsent = |why: String| Failure::untouched(Cause::Interrupted, why);
     let upload = reporter.upload().ok_or_else(|| unsent("the agent is not connected to a server".to_owned()))?;
-    let SnapshotJob { id, without_quorum } = serde_json::from_str(&job.argument)
-        .map_err(|error| invalid(format!("the server sent an invalid job argument: {error}")))?;
+    let JobArgument::Snapshot(SnapshotJob { id, without_quorum }) = &job.argument else {
+        return Err(job.wrong_argument());
+    };
     let (preamble, file) = match source {
-        Source::Host(host) => Box::pin(capture(host, &job.node_name, &job.state_dir, without_quorum)).await?,
+        Source::Host(host) => Box::pin(capture(host, &job.node_name, &job.state_dir, *without_quorum)).await?,
         Source::Simulated(version) => simulate(job, version).map_err(|error| unwritten(&job.state_dir, &error))?,
     };
     let (first, trailer) = (preamble.encode().map_err(|error| invalid(error.to_string()))?, preamble.trailer());
     let bytes = preamble.database_bytes + (first.len() + trailer.len()) as u64;
     let described = SnapshotMetadata { bytes, simulated: matches!(source, Source::Simulated(_)) };
     let plain = first.as_slice().chain(tokio::fs::File::from_std(file)).chain(trailer.as_slice());
-    upload.send(&id, described, plain).await.map_err(unsent)
+    upload.send(id, described, plain).await.map_err(unsent)
 }
 
 /// Copies and verifies etcd's database, and collects everything else that a restore needs. Returns

@@ -22,9 +22,8 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::install::OsInstall;
 use muster_cluster::install::disk::Disk;
+use muster_cluster::{Cause, JobArgument};
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
@@ -139,8 +138,7 @@ impl<'a> Installer<'a> {
     /// Downloads the image, and selects and claims a disk that may be overwritten. Writes to no
     /// disk. Also returns whether an earlier run of this job has finished the installation.
     async fn prepare(&self, job: &Job, reporter: &JobReporter) -> Result<(Installation, bool), JobResult> {
-        let input: OsInstall = serde_json::from_str(&job.argument)
-            .map_err(|error| failed(Cause::PayloadUnreadable, format!("the job's argument is invalid: {error}")))?;
+        let JobArgument::OsInstall(input) = &job.argument else { return Err(JobResult::Failed(job.wrong_argument())) };
         self.check_machine()?;
         let select = |needed| {
             let selected = input.disk.select(&disks::read(&self.root), needed).cloned();

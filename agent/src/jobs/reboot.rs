@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use muster_cluster::Cause;
 use muster_cluster::claim::clip_to;
-use muster_cluster::job::UndrainedReboot;
+use muster_cluster::job::{JobArgument, UndrainedReboot};
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -49,23 +49,24 @@ const SHUTDOWN_LIMIT: Duration = Duration::from_secs(10 * 60);
 
 /// Reboots the machine and waits for its Node to become Ready.
 ///
-/// The job's argument is the boot ID from before the reboot. When the agent resumes the job with a
-/// different boot ID, it does not reboot again. An [`UndrainedReboot`] may follow the boot ID.
+/// The job's argument has the boot ID from before the reboot. When the agent resumes the job with a
+/// different boot ID, it does not reboot again.
 pub(crate) async fn reboot(
     host: &dyn ClusterHost,
     cache: &NeedsRestartingCache,
     job: &Job,
     reporter: &JobReporter,
 ) -> JobResult {
+    let JobArgument::Reboot { boot_id: before, undrained } = &job.argument else {
+        return JobResult::Failed(job.wrong_argument());
+    };
     let boot_id = boot_id(host);
-    if boot_id.is_empty() || job.argument.is_empty() {
+    if boot_id.is_empty() || before.is_empty() {
         return failed(Cause::PayloadUnreadable, format!("cannot detect a reboot without {BOOT_ID}"));
     }
-    let (before, undrained) =
-        job.argument.split_once('/').map_or((job.argument.as_str(), None), |(id, mode)| (id, mode.parse().ok()));
     let work = async {
-        if boot_id == before {
-            trigger_reboot(host, job, reporter, undrained).await
+        if boot_id == *before {
+            trigger_reboot(host, job, reporter, *undrained).await
         } else if undrained.is_some() {
             // The API may still be down, and waiting for it would delay other repairs.
             let summary = format!("the machine has rebooted, and has the boot id {boot_id}");

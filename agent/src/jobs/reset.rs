@@ -10,6 +10,7 @@ use std::io;
 use std::time::Duration;
 
 use muster_cluster::Cause;
+use muster_cluster::job::{JobArgument, RemovalMode};
 
 use crate::host::commands;
 use crate::jobs::kubeadm::call::{self, CallOutcome};
@@ -121,7 +122,7 @@ impl Kubeadm {
     /// Fails if the cluster's etcd is external and this machine runs one of its members. Muster
     /// cannot check that etcd's quorum.
     pub(crate) fn check_no_external_member(&self, job: &Job) -> Result<(), JobResult> {
-        if job.argument != muster_cluster::job::EXTERNAL_ETCD || !self.local_member().exists() {
+        if job.argument != JobArgument::Removal(RemovalMode::ExternalEtcd) || !self.local_member().exists() {
             return Ok(());
         }
         let message = "this machine has a member of the cluster's external etcd: remove that member and its data \

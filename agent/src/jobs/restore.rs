@@ -20,8 +20,8 @@ use std::io;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use muster_cluster::Cause;
 use muster_cluster::restore::{FILES, RestoreTarget};
+use muster_cluster::{Cause, JobArgument};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
@@ -103,7 +103,7 @@ struct Restore<'a> {
 }
 
 impl Kubeadm {
-    /// Runs a `prepare-restore`, `stop-control-plane` or `restore` job. The job's argument is a JSON
+    /// Runs a `prepare-restore`, `stop-control-plane` or `restore` job. The job's argument is a
     /// [`RestoreTarget`].
     pub(crate) async fn restore(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let outcome = match Restore::new(self, job, reporter) {
@@ -177,8 +177,9 @@ impl Kubeadm {
 
 impl<'a> Restore<'a> {
     fn new(kubeadm: &'a Kubeadm, job: &'a Job, reporter: &'a JobReporter) -> Result<Self, JobResult> {
-        let target = serde_json::from_str(&job.argument)
-            .map_err(|error| failed(Cause::PayloadUnreadable, format!("invalid restore request: {error}")))?;
+        let JobArgument::Restore(target) = job.argument.clone() else {
+            return Err(JobResult::Failed(job.wrong_argument()));
+        };
         let (host, scrubber) = (kubeadm.host.as_ref(), Scrubber::new(&job.payload.scrub));
         Ok(Self { kubeadm, host, job, reporter, scrubber, target })
     }

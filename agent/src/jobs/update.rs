@@ -103,8 +103,7 @@ fn is_plain(word: &str) -> bool {
         && word.bytes().all(|c| c.is_ascii_alphanumeric() || b"._+-".contains(&c))
 }
 
-fn parse(argument: &str) -> Result<Target, String> {
-    let target: Target = serde_json::from_str(argument).map_err(|error| error.to_string())?;
+fn check_target(target: &Target) -> Result<(), String> {
     let is_version = |text: &str| is_plain(text) && VersionNumbers::of(text).is_some();
     if (target.generation == 0 && !is_version(&target.version))
         || !(target.etcd_tag.is_empty() || is_version(&target.etcd_tag))
@@ -118,7 +117,7 @@ fn parse(argument: &str) -> Result<Target, String> {
     });
     match invalid {
         Some(file) => Err(format!("upgrade file {:?} needs a plain name, a URL or path, and a SHA-256", file.name)),
-        None => Ok(target),
+        None => Ok(()),
     }
 }
 
@@ -149,12 +148,14 @@ pub(crate) async fn take_over(host: &dyn Host) {
 }
 
 impl Kubeadm {
-    /// Runs an update job or `install-software`. The job's argument is a JSON [`Target`].
+    /// Runs an update job or `install-software`. The job's argument is a [`Target`].
     pub(crate) async fn upgrade(&self, job: &Job, reporter: &JobReporter) -> JobResult {
-        let mut target = match parse(&job.argument) {
-            Ok(target) => target,
-            Err(why) => return failed(Cause::PayloadUnreadable, format!("invalid update request: {why}")),
+        let Some(mut target) = job.argument.update_target().cloned() else {
+            return JobResult::Failed(job.wrong_argument());
         };
+        if let Err(why) = check_target(&target) {
+            return failed(Cause::PayloadUnreadable, format!("invalid update request: {why}"));
+        }
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         if let Some(applied) = configuration::applied(host) {
             // The cluster file may already name a directory that this node does not use yet.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_cluster::{Cause, JobArgument};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
@@ -14,7 +14,7 @@ use super::phase::{Action, Input};
 use super::{Session, wire};
 use crate::clients::upload::Upload;
 use crate::instruction::{JobKind, Key, Mode, Payload};
-use crate::jobs::{Job, JobEvent, JobReporter};
+use crate::jobs::{Job, JobEvent, JobReporter, failed};
 use crate::report::{Failure, JobResult, Report};
 
 /// The delay between inspections of the machine to determine how far an interrupted job got.
@@ -98,6 +98,13 @@ impl Session {
         }
     }
 
+    /// Fails a job whose argument cannot be read, without running it.
+    fn reject_argument(&self, key: Key, why: &str) {
+        let message = format!("cannot read the job's argument: {why}; the agent may need an upgrade");
+        let reporter = JobReporter::new(key, self.job_events.0.clone());
+        self.tasks.spawn(reporter.ended(failed(Cause::PayloadUnreadable, message)));
+    }
+
     fn upload(&self) -> Option<Upload> {
         let sealing = muster_trust::sealing::SealingPrivateKey::from_bytes(self.sealing.to_bytes().as_slice()).ok()?;
         Some(Upload { channel: self.link.as_ref()?.channel.clone(), sealing })
@@ -107,7 +114,11 @@ impl Session {
         let payload = self.opened.take_if(|(opened, _)| *opened == key).map(|(_, payload)| payload).unwrap_or_default();
         let step = self.phase.instruction().and_then(|instruction| instruction.step(&key));
         let parameters = step.map(|step| (step.limit, step.argument.clone()));
-        let (limit, argument) = parameters.unwrap_or_default();
+        let (limit, argument) = parameters.unwrap_or((None, Ok(JobArgument::None)));
+        let argument = match argument {
+            Ok(argument) => argument,
+            Err(why) => return self.reject_argument(key, &why),
+        };
         let stop = CancellationToken::new();
         self.stops.insert(key.clone(), stop.clone());
         tracing::info!(step = %key, ?kind, ?mode, "step started");

@@ -68,7 +68,7 @@ fn step(message: join::Step) -> Result<Step, WireError> {
         done: message.done,
         payload: message.payload.map(|sealed| SealedToNode { enc: sealed.enc, ciphertext: sealed.ciphertext }),
         limit: (message.limit_ms > 0).then(|| Duration::from_millis(message.limit_ms)),
-        argument: message.argument.map(join::step::Argument::into_text).unwrap_or_default(),
+        argument: muster_proto::decode_argument(kind, message.argument),
     })
 }
 

@@ -54,6 +54,8 @@ pub(crate) struct World {
     pub(crate) nodes: BTreeMap<String, NodeRecord>,
     pub(crate) attempt: u32,
     pub(crate) steps: Vec<(&'static str, JobKind, bool)>,
+    /// The argument of every step.
+    pub(crate) argument: Option<join::step::Argument>,
     pub(crate) hold: bool,
     pub(crate) recorded: BTreeSet<(String, u32, String)>,
     pub(crate) reports: Vec<(String, join::Report)>,
@@ -145,6 +147,7 @@ impl Fleet {
             nodes: BTreeMap::new(),
             attempt: 1,
             steps: vec![("join", JobKind::JoinWorker, true), ("ready", JobKind::WaitReady, true)],
+            argument: None,
             hold: false,
             recorded: BTreeSet::new(),
             reports: Vec::new(),

@@ -177,6 +177,21 @@ async fn agent_fails_over_when_server_dies_during_job() {
 }
 
 #[tokio::test]
+async fn job_with_an_unreadable_argument_fails_without_running() {
+    let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
+    let settings = muster_proto::job::v1::RenewalSettings { key_algorithm: Some("DSA".to_owned()), life_ms: None };
+    fleet.change(|world| world.argument = Some(join::step::Argument::Renewal(settings)));
+    let agent = fleet.agent(fleet.settings(dir.path(), "n1"), quick("n1"));
+    fleet.until("failed", |world| !world.reports_of("join", join::Outcome::Failed).is_empty()).await;
+    let failure = fleet.world().reports_of("join", join::Outcome::Failed)[0].failure.clone().unwrap();
+    assert_eq!((failure.cause.as_str(), failure.clean), ("PayloadUnreadable", true));
+    assert!(failure.message.contains(r#"key_algorithm: invalid value "DSA""#), "{}", failure.message);
+    assert!(log(dir.path(), "n1").is_empty());
+    fleet.change(|world| (world.attempt, world.argument) = (2, None));
+    must_be_ready(agent.end().await);
+}
+
+#[tokio::test]
 async fn failed_join_is_reported_and_retried_in_a_new_join_attempt() {
     let (fleet, dir) = (Fleet::start(1).await, tempfile::tempdir().unwrap());
     let failure = Injection { attempt: 1, step: "join".to_owned(), cause: Cause::TokenExpired, clean: true };

@@ -24,7 +24,7 @@ pub const CA_LOST: &str = "CaLost";
 const STARTUP_TAINT_KEYWORDS: [&str; 4] = ["not-ready", "uninitialized", "startup", "readiness"];
 
 /// An add-on that kubeadm installs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, strum::Display, strum::EnumString)]
 pub enum Addon {
     /// kube-proxy.
     Proxy,

@@ -4,6 +4,14 @@
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 
+use crate::{
+    certificates::RenewalSettings,
+    install::OsInstall,
+    maintenance::upgrade::Target,
+    restore::{RestoreTarget, SnapshotJob},
+    virtual_ip::Requirement,
+};
+
 /// The operation that a job performs. The wire format and the CLI use the kebab-case name. Add new
 /// kinds at the end, because [`JobKinds`] stores kinds by position.
 #[derive(
@@ -70,7 +78,7 @@ pub enum JobKind {
     CheckVirtualIp,
     /// Takes a control plane node out of service: hands over etcd's leadership and the virtual IP,
     /// and stops the API server, the controller manager and the scheduler. etcd keeps running,
-    /// unless the argument is [`REMOVE_MEMBER`].
+    /// unless the argument is [`RemovalMode::RemoveMember`].
     LeaveControlPlane,
     /// Resets a machine that is removed from its cluster, and deletes its Pod network's state.
     Decommission,
@@ -83,9 +91,50 @@ pub enum JobKind {
     RepairControlPlane,
 }
 
-/// The word that follows the boot ID and a slash in the argument of [`JobKind::Reboot`], if the cluster's API is
-/// down. The job then ends without waiting for the Node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Display, EnumString)]
+/// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
+/// sealed payload.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
+#[serde(deny_unknown_fields)]
+#[strum(serialize_all = "kebab-case")]
+pub enum JobArgument {
+    /// The job takes no argument, or has ended and no longer needs it.
+    #[default]
+    None,
+    /// The argument of a user-requested job. For [`JobKind::Reset`], the user who forces the reset.
+    Text(String),
+    /// The software and the configuration to check, install or update to.
+    Update(Box<Target>),
+    /// The restore that the job is a part of. The job's kind selects the part.
+    Restore(RestoreTarget),
+    /// The etcd snapshot to take.
+    Snapshot(SnapshotJob),
+    /// The settings for the certificates that the job issues. In a real join, kubeadm ignores them
+    /// and reads its own configuration.
+    Renewal(RenewalSettings),
+    /// The virtual IP that the node must be able to hold.
+    VirtualIp(Box<Requirement>),
+    /// The OS image to install, and its disk.
+    OsInstall(Box<OsInstall>),
+    /// The argument of [`JobKind::Reboot`].
+    Reboot {
+        /// The boot ID to leave. A machine that has another one does not reboot again.
+        boot_id: String,
+        /// Set if the cluster's API is down. The job then ends without waiting for the Node.
+        undrained: Option<UndrainedReboot>,
+    },
+    /// What a removal's job does about etcd. Without it, the job leaves the member to the leader.
+    Removal(RemovalMode),
+}
+
+impl JobArgument {
+    /// Returns the target if the argument is [`Self::Update`].
+    pub fn update_target(&self) -> Option<&Target> {
+        if let Self::Update(target) = self { Some(target) } else { None }
+    }
+}
+
+/// How a reboot protects etcd while the cluster's API is down.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum UndrainedReboot {
     /// A running etcd member stops only if the other members respond.
@@ -94,12 +143,15 @@ pub enum UndrainedReboot {
     Force,
 }
 
-/// The argument with which [`JobKind::LeaveControlPlane`] also removes the node's etcd member.
-pub const REMOVE_MEMBER: &str = "remove-member";
-
-/// The argument of a removal's jobs if the cluster's etcd is external. The job then fails on a
-/// machine that runs an etcd member.
-pub const EXTERNAL_ETCD: &str = "external-etcd";
+/// What the jobs of a node's removal do if the leader cannot remove the node's etcd member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, EnumString)]
+#[strum(serialize_all = "kebab-case")]
+pub enum RemovalMode {
+    /// [`JobKind::LeaveControlPlane`] also removes the member.
+    RemoveMember,
+    /// The cluster's etcd is external, so the job fails on a machine that runs a member.
+    ExternalEtcd,
+}
 
 /// The path of the kubeadm configuration file used to resume an interrupted control plane join
 /// ([`JobKind::JoinWhole`]). The file uses `admin.conf` for cluster discovery, because the

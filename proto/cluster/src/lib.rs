@@ -67,7 +67,7 @@ pub use cause::Cause;
 pub use check::Fault;
 pub use enums::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 pub use facts::{Facts, Preflight};
-pub use job::{JobKind, JobKinds, LockKind};
+pub use job::{JobArgument, JobKind, JobKinds, LockKind};
 pub use labelling::{Labelling, Relabel};
 pub use names::NodeName;
 pub use requirements::Requirements;

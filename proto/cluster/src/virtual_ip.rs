@@ -86,7 +86,7 @@ impl Status {
 
 /// The input of the checks that a machine must pass before it may hold a virtual IP.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 #[schemars(rename = "VirtualIpRequirement")]
 pub struct Requirement {
     /// The virtual IP.

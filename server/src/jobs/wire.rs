@@ -2,10 +2,11 @@
 
 pub mod lock;
 
+use muster_cluster::JobArgument;
 use muster_proto::admin::v1::{Job as Wire, job::State as WireState};
 use muster_state::{
     State,
-    record::{Job, JobInput, JobState, Node},
+    record::{Job, JobState, Node},
 };
 
 use crate::api::wire::time::timestamp;
@@ -25,7 +26,7 @@ pub fn render(state: &State, job: &Job) -> Wire {
         node: job.node.to_string(),
         node_name: state.nodes.get(&job.node).map(Node::label).unwrap_or_default(),
         kind: job.kind.to_string(),
-        argument: if let JobInput::Order(argument) = &job.input { argument.clone() } else { String::new() },
+        argument: if let JobArgument::Text(text) = job.argument() { text.clone() } else { String::new() },
         after: job.after.as_ref().map(ToString::to_string).unwrap_or_default(),
         lock: lock.map(|lock| lock.to_string()).unwrap_or_default(),
         state: progress.into(),

@@ -1,13 +1,12 @@
 //! Computes the work that a node's agent must do now (its [`Instruction`]), as a pure function of
 //! the state. The result contains no secrets.
 
-use muster_cluster::Requirements;
 use muster_cluster::certificates::{DEFAULT_LIFETIME_MS, RenewalSettings};
-use muster_cluster::restore::RestoreTarget;
+use muster_cluster::{JobArgument, Requirements};
 use muster_kubeadm::config::certificate_lifetime;
 use muster_state::{
     JobId, NodeId, Phase, State,
-    record::{Cluster, Job, JobInput, JobKind, JobState, KeyAlgorithm, Origin},
+    record::{Cluster, Job, JobKind, JobState, KeyAlgorithm, Origin},
 };
 
 /// The current desired work for a node's agent.
@@ -54,13 +53,8 @@ pub struct InstructionJob {
     pub id: JobId,
     /// The kind of work to do.
     pub kind: JobKind,
-    /// The job's category (such as a join step or a user-requested job), with its parameters.
-    pub input: JobInput,
-    /// The key algorithm and lifetime of the control plane certificates that this job issues, if
-    /// any. In a real join, kubeadm ignores them and reads its own configuration.
-    pub certificates: Option<RenewalSettings>,
-    /// The restore that the job completes, if it is a `restore` step.
-    pub restore: Option<RestoreTarget>,
+    /// The job's non-secret input.
+    pub argument: JobArgument,
     /// Whether the agent may run the job now. It is `false` while the job waits for an earlier job
     /// or a lock, and while the node is quarantined.
     pub open: bool,
@@ -72,7 +66,7 @@ impl InstructionJob {
     /// Checks whether the job is runnable and needs a payload (files, objects or secrets) sent with
     /// it.
     pub fn needs_payload(&self) -> bool {
-        super::payload::is_needed(self.kind, &self.input) && self.open && !self.done
+        super::payload::is_needed(self.kind, &self.argument) && self.open && !self.done
     }
 }
 
@@ -90,12 +84,15 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
         kind == JobKind::RenewCertificates || (kind.ends_join() && kind != JobKind::Restore && node.is_control_plane())
     };
     let restore = cluster.and_then(|cluster| cluster.restore.as_ref()).filter(|restore| restore.node == *id);
+    let argument = |job: &Job| match (cluster, restore) {
+        (Some(cluster), _) if makes_certificates(job.kind) => JobArgument::Renewal(renewal_settings(cluster)),
+        (_, Some(restore)) if job.kind == JobKind::Restore => JobArgument::Restore(restore.target.clone()),
+        _ => job.argument().clone(),
+    };
     let to_instruction_job = |job: &Job| InstructionJob {
         id: job.id.clone(),
         kind: job.kind,
-        input: job.input.clone(),
-        certificates: cluster.filter(|_| makes_certificates(job.kind)).map(renewal_settings),
-        restore: restore.filter(|_| job.kind == JobKind::Restore).map(|restore| restore.target.clone()),
+        argument: argument(job),
         open: state.is_due(node, job),
         done: job.state == JobState::Done,
     };

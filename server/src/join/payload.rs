@@ -12,10 +12,11 @@ pub(crate) mod restore;
 mod restore_job;
 
 use anyhow::{Context as _, anyhow};
+use muster_cluster::JobArgument;
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
 use muster_state::{
     ClusterId, JobId, NodeId, TokenId,
-    record::{BootstrapToken, Cluster, Job, JobInput, JobKind, Node, Placement, Pool},
+    record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement, Pool},
 };
 use zeroize::Zeroizing;
 
@@ -67,18 +68,18 @@ struct Records {
     job: Job,
 }
 
-/// Checks whether a job with this kind and input has a payload.
-pub(super) fn is_needed(kind: JobKind, input: &JobInput) -> bool {
+/// Checks whether a job with this kind and argument has a payload.
+pub(super) fn is_needed(kind: JobKind, argument: &JobArgument) -> bool {
     kind.is_join_call()
         || matches!(kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore)
-        || configuration::target(input).is_some()
+        || configuration::target(argument).is_some()
 }
 
 /// Builds the payload for one job of a node.
 pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
     let records = records(server, node, job)?;
-    if let Some(target) = configuration::target(&records.job.input) {
-        return configuration::render(server, &records, &target);
+    if let Some(target) = configuration::target(records.job.argument()) {
+        return configuration::render(server, &records, target);
     }
     let mut payload = match records.job.kind {
         JobKind::Init => init::render(server, &records),

@@ -2,10 +2,8 @@
 
 pub mod report;
 
-use muster_cluster::JobKind;
-use muster_proto::convert;
-use muster_proto::join::v1::{Instruction as Wire, Step as WireStep, step::Argument};
-use muster_state::record::{JobInput, Task};
+use muster_proto::join::v1::{Instruction as Wire, Step as WireStep};
+use muster_proto::{convert, encode_argument};
 
 use super::instruction::{Instruction, InstructionJob};
 use crate::nodes;
@@ -31,29 +29,6 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
     }
 }
 
-fn argument(job: &InstructionJob) -> Option<Argument> {
-    if let Some(settings) = &job.certificates {
-        return convert(settings).map(Argument::Renewal);
-    }
-    let update = |json: &str| serde_json::from_str(json).ok().map(Argument::Update);
-    let text = |text: &String| (!text.is_empty()).then(|| Argument::Text(text.clone()));
-    match &job.input {
-        JobInput::Step => job.restore.as_ref().and_then(convert).map(Argument::Restore),
-        JobInput::Task(task) => match &**task {
-            Task::TakeSnapshot(snapshot) => convert(snapshot).map(Argument::Snapshot),
-            Task::Install(input) if job.kind == JobKind::InstallOs => {
-                serde_json::from_str(input).ok().map(Argument::OsInstall)
-            }
-            Task::CheckUpdate(target) | Task::Install(target) => update(target),
-            Task::Restore(target) => convert(target).map(Argument::Restore),
-            Task::CheckVirtualIp(requirement) => convert(requirement).map(Argument::VirtualIp),
-            Task::ReconcileMachine => None,
-        },
-        JobInput::Maintenance(argument) if job.kind != JobKind::Reboot => update(argument).or_else(|| text(argument)),
-        JobInput::Order(argument) | JobInput::Maintenance(argument) => text(argument),
-    }
-}
-
 fn step(job: &InstructionJob) -> WireStep {
     WireStep {
         id: job.id.to_string(),
@@ -62,6 +37,6 @@ fn step(job: &InstructionJob) -> WireStep {
         done: job.done,
         payload: None,
         limit_ms: job.kind.limit_ms(),
-        argument: argument(job),
+        argument: encode_argument(job.argument.clone()),
     }
 }

@@ -11,7 +11,7 @@ use crate::{
     facts::Preflight,
     limits,
     message::{Message, msg},
-    record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel, Task},
+    record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel},
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -163,7 +163,7 @@ impl State {
 
 /// Checks whether the job restores the CAs of its node's kubeconfigs.
 pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
-    matches!(job.task(), Some(Task::ReconcileMachine))
+    job.kind == JobKind::ReconcileControlPlane && job.task().is_some()
 }
 
 fn lacks_ca(report: &Preflight) -> bool {

@@ -9,12 +9,12 @@ pub(crate) mod record;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::restore::SnapshotJob;
+use muster_cluster::{JobArgument, restore::SnapshotJob};
 
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,
     message::msg,
-    record::{Cluster, Job, JobKind, Node, Placement, RestoreStage, ServerStatus, Snapshot, Task},
+    record::{Cluster, Job, JobKind, Node, Placement, RestoreStage, ServerStatus, Snapshot},
 };
 
 const HOUR_MS: u64 = 3_600_000;
@@ -40,7 +40,7 @@ impl Node {
     /// Returns the input of the node's open job that takes snapshot `id`.
     fn snapshot_job(&self, id: &str) -> Option<&SnapshotJob> {
         self.open_jobs().find_map(|job| match job.task() {
-            Some(Task::TakeSnapshot(snapshot)) if snapshot.id == id => Some(snapshot),
+            Some(JobArgument::Snapshot(snapshot)) if snapshot.id == id => Some(snapshot),
             _ => None,
         })
     }

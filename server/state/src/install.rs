@@ -12,12 +12,13 @@ pub mod record;
 mod software;
 
 use muster_cluster::{
+    JobArgument,
     artifact::{ArtifactKind, DISK_IMAGE},
     claim,
     facts::{CLUSTER_MEMBER, MEMBER_MISMATCH},
     install::{Install, OsInstall},
 };
-use serde_json::json;
+use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use crate::{
@@ -30,15 +31,15 @@ use crate::{
 /// What must happen on a machine before its preflight report is evaluated.
 enum Need {
     /// The machine must run a job of this kind with this argument.
-    Job(JobKind, String),
+    Job(JobKind, JobArgument),
     /// The machine must reboot from the disk that it has written.
     Reboot,
     /// A user must act.
     Blocked(Message),
 }
 
-fn digest(parts: &[&str]) -> Digest {
-    Digest(Sha256::digest(parts.join("\n")).into())
+fn digest(value: &impl Serialize) -> Digest {
+    Digest(Sha256::digest(serde_json::json!(value).to_string()).into())
 }
 
 impl Node {
@@ -47,9 +48,9 @@ impl Node {
     }
 
     /// Returns the node's last install job if it has failed with this argument.
-    fn failed_install_job(&self, argument: &str) -> Option<&Job> {
+    fn failed_install_job(&self, argument: &JobArgument) -> Option<&Job> {
         let last = self.jobs.iter().rfind(|job| job.kind.is_install());
-        last.filter(|job| job.state == JobState::Failed && self.install.argument == Some(digest(&[argument])))
+        last.filter(|job| job.state == JobState::Failed && self.install.argument == Some(digest(argument)))
     }
 
     /// Checks whether the agent reports that the machine belongs to a cluster.
@@ -97,7 +98,7 @@ impl State {
     /// Checks whether [`AdvanceInstall`](crate::command::AdvanceInstall) would change the node.
     pub fn is_install_due(&self, node: &Node, now_ms: u64) -> bool {
         match (self.install_need(node), node.open_install_job()) {
-            (Some(Need::Job(_, argument)), Some(_)) => node.install.argument != Some(digest(&[&argument])),
+            (Some(Need::Job(_, argument)), Some(_)) => node.install.argument != Some(digest(&argument)),
             (_, Some(_)) => true,
             (Some(_), None) if node.preflight_passed => true,
             (Some(Need::Job(_, argument)), None) => {
@@ -190,7 +191,7 @@ impl State {
             return Some(Need::Blocked(msg::os_image_missing(name, &claim::word(architecture))));
         };
         let argument = OsInstall { image, disk: install.disk.clone(), wipe: wipe.unwrap_or_default() };
-        Some(Need::Job(JobKind::InstallOs, json!(argument).to_string()))
+        Some(Need::Job(JobKind::InstallOs, JobArgument::OsInstall(Box::new(argument))))
     }
 
     /// Recomputes the status of the nodes that may be waiting for an install. Call this after a change
@@ -201,8 +202,8 @@ impl State {
         clusters.iter().for_each(|id| self.refresh_cluster(id));
     }
 
-    /// Records the end of an install job that had this argument.
-    pub(crate) fn record_install_result(&mut self, job: &Job, argument: &str) {
+    /// Records the end of an install job. `job` must still have its argument.
+    pub(crate) fn record_install_result(&mut self, job: &Job) {
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
         let install = &mut node.install;
         install.error = Message::default();
@@ -211,7 +212,7 @@ impl State {
         } else if job.kind == JobKind::InstallOs {
             (install.os_boot_id, install.wipe) = (Some(node.boot_id.clone()), None);
         } else {
-            install.software = Some(digest(&[argument, &node.boot_id]));
+            install.software = Some(digest(&(job.argument(), &node.boot_id)));
         }
         (node.preflight_passed, node.preflight_judged) = (false, 0);
     }

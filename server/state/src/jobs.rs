@@ -5,9 +5,11 @@ pub(crate) mod control_plane_lock;
 pub(crate) mod messages;
 pub mod record;
 
+use muster_cluster::JobArgument;
+
 use crate::{
     Change, ClusterId, JobId, NodeId, State, limits,
-    record::{Cluster, Job, JobKind, Labelling, LockKind, Node, Relabel, Task},
+    record::{Cluster, Job, JobKind, Labelling, LockKind, Node, Relabel},
 };
 
 impl State {
@@ -35,7 +37,7 @@ impl State {
 
     /// Returns the tasks (jobs planned by the leader) of a cluster's control-plane nodes, each with
     /// its job record.
-    pub fn tasks<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = (&'a Job, &'a Task)> {
+    pub fn tasks<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = (&'a Job, &'a JobArgument)> {
         let control_planes = self.index.control_planes(cluster).filter_map(|id| self.nodes.get(id));
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
     }
@@ -54,7 +56,7 @@ impl State {
 
     /// Drops the cluster's tasks (jobs planned by the leader) for which `is_moot` returns `true`,
     /// and notifies their nodes. Later reports on those tasks are ignored.
-    pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &Task) -> bool) {
+    pub(crate) fn drop_tasks(&mut self, cluster: &ClusterId, is_moot: impl Fn(&Job, &JobArgument) -> bool) {
         let moot = self.tasks(cluster).filter(|(job, task)| is_moot(job, task));
         for (owner, id) in moot.map(|(job, _)| (job.node.clone(), job.id.clone())).collect::<Vec<_>>() {
             if let Some(node) = self.nodes.get_mut(&owner) {

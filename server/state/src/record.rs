@@ -24,7 +24,6 @@ pub use crate::etcd_backup::record::{DiscardedSnapshot, Snapshot, SnapshotConten
 pub use crate::fleet::backups::{BackupSchedule, Backups, StoredBackup};
 pub use crate::fleet::record::{Fleet, PreviousCas, Rollback, SealedSecret};
 pub use crate::install::record::{NodeInstall, PossibleMember};
-pub use crate::jobs::record::Task;
 pub use crate::jobs::record::{Evidence, Job, JobInput, JobState};
 pub use crate::nodes::record::connection::Attachment;
 pub use crate::nodes::record::connection::{Disconnection, StreamEnd};

@@ -10,6 +10,8 @@ pub(crate) mod commands;
 pub(crate) mod messages;
 pub mod record;
 
+use muster_cluster::job::{JobArgument, RemovalMode};
+
 use crate::{
     ClusterId, NodeId, Reason, State,
     command::ApproveNode,
@@ -175,15 +177,15 @@ impl State {
         // Only the agent can remove the member if Muster cannot issue itself an etcd certificate.
         let is_by_agent = kind == JobKind::LeaveControlPlane && cluster.is_some_and(|it| !checks::has_etcd_key(it));
         let argument = match cluster.is_some_and(|it| it.spec.has_external_etcd()) {
-            true => muster_cluster::job::EXTERNAL_ETCD,
-            false if is_by_agent => muster_cluster::job::REMOVE_MEMBER,
-            false => "",
+            true => JobArgument::Removal(RemovalMode::ExternalEtcd),
+            false if is_by_agent => JobArgument::Removal(RemovalMode::RemoveMember),
+            false => JobArgument::None,
         };
         node.withdraw_jobs(|_| true, msg::node_is_being_removed(), self.now_ms);
         node.maintenance.turn.iter_mut().for_each(|turn| turn.enter(Step::Working, self.now_ms));
         let stage = if kind == JobKind::Decommission { RemovalStage::Reset } else { RemovalStage::Stop };
         self.change_removal(id, |it| (it.is_final, it.stage) = (true, stage));
-        self.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument.to_owned()), ..job });
+        self.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument), ..job });
         self.refresh_if_exclusive(kind, id);
     }
 

@@ -11,6 +11,7 @@ pub(crate) mod messages;
 pub mod record;
 mod stages;
 
+use muster_cluster::JobArgument;
 use muster_cluster::condition::{
     ClusterCondition::{ControllerManagerReady, SchedulerReady},
     ConditionStatus,
@@ -20,7 +21,7 @@ use crate::{
     NodeId, Phase, State,
     jobs::control_plane_lock::why_unable,
     message::{Message, msg},
-    record::{Cluster, Job, JobKind, JobState, Node, Restore, RestoreStage, Task},
+    record::{Cluster, Job, JobKind, JobState, Node, Restore, RestoreStage},
 };
 
 /// How long a superseded machine gets to stop its kubelet before the Node that it registered again
@@ -67,7 +68,7 @@ impl Restore {
 
     /// Returns the node's newest job of this kind that belongs to this restore.
     pub(crate) fn job<'a>(&self, node: &'a Node, kind: JobKind) -> Option<&'a Job> {
-        let is_own = |job: &&Job| matches!(job.task(), Some(Task::Restore(it)) if it.id == self.target.id);
+        let is_own = |job: &&Job| matches!(job.task(), Some(JobArgument::Restore(it)) if it.id == self.target.id);
         node.jobs.iter().filter(is_own).rfind(|job| job.kind == kind)
     }
 }

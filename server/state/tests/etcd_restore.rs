@@ -399,7 +399,7 @@ fn restore_reports_a_disconnected_worker_that_has_yet_to_register_again() {
 #[test]
 fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_is_prepared() {
     use muster_cluster::{enums::SoftwareSource, install::Install};
-    use muster_state::{command::AdvanceInstall, command::Enrol, command::WipeDisk, facts::Facts, record::Task};
+    use muster_state::{command::AdvanceInstall, command::Enrol, command::WipeDisk, facts::Facts};
 
     let mut world = with_snapshot();
     world.done(crate::artifacts::add(crate::artifacts::os_image("debian")));
@@ -424,7 +424,7 @@ fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_
         world.done(AdvanceInstall { node: target.clone() });
         let jobs: Vec<_> = world.node(&target).open_jobs().collect();
         let [job] = jobs[..] else { panic!("{jobs:?}") };
-        let has_version = matches!(job.task(), Some(Task::Install(argument)) if argument.contains("v1.35.4"));
+        let has_version = job.argument().update_target().is_some_and(|target| target.version == "v1.35.4");
         assert_eq!(has_version, kind == JobKind::InstallSoftware);
         end_job(&mut world, 7, kind, driver::done(None));
     }

@@ -9,6 +9,11 @@ pub(crate) mod samples;
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
+use muster_cluster::{
+    job::{JobArgument, RemovalMode, UndrainedReboot},
+    maintenance::upgrade::Target,
+    virtual_ip::Requirement,
+};
 use muster_state::{
     Command, CommandEnvelope, Refusal, Reply, State,
     version::{Version, newest},
@@ -117,6 +122,24 @@ fn encoding_of_past_node_names_matches_golden_file() {
         revoked: [(crate::world::name("w1"), 1)].into(),
     };
     assert_golden("record/PastNames", &past);
+}
+
+#[test]
+fn encoding_of_stored_job_arguments_matches_golden_file() {
+    let (address, macs) = ([10, 0, 0, 9].into(), vec!["02:00:00:00:00:01".into()]);
+    let target = Target { files: vec![Default::default()], generation: u64::MAX, ..Target::default() };
+    let arguments = vec![
+        JobArgument::None,
+        JobArgument::Text("v1.37.0".into()),
+        JobArgument::Update(Box::new(target)),
+        JobArgument::Restore(Default::default()),
+        JobArgument::Snapshot(Default::default()),
+        JobArgument::VirtualIp(Box::new(Requirement { address, macs, endpoint: "api:6443".into() })),
+        JobArgument::OsInstall(Box::default()),
+        JobArgument::Reboot { boot_id: "boot-1".into(), undrained: Some(UndrainedReboot::KeepQuorum) },
+        JobArgument::Removal(RemovalMode::RemoveMember),
+    ];
+    assert_golden("record/JobArguments", &arguments);
 }
 
 #[test]

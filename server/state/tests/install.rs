@@ -4,6 +4,7 @@ mod etcd_guard;
 mod wipe_consent;
 
 use muster_cluster::{
+    JobArgument,
     artifact::{CONTROL_PLANE_IMAGES, DISK_IMAGE},
     enums::SoftwareSource,
     install::{Install, OsInstall, disk::Disk},
@@ -16,7 +17,7 @@ use muster_state::{
         RecordHello, RemoveNode, Report, RetryNode, UpdateCluster, WipeDisk,
     },
     facts::{Facts, Finding, Preflight},
-    record::{Job, JobKind, LockKind, Task},
+    record::{Job, JobKind, LockKind},
 };
 
 use crate::artifacts::{add, bundle, os_image};
@@ -77,11 +78,21 @@ impl World {
     }
 
     #[track_caller]
-    fn install_argument<T: serde::de::DeserializeOwned>(&mut self, node: &NodeId) -> T {
+    fn install_argument(&mut self, node: &NodeId) -> JobArgument {
         let job = self.install_job(node).expect("an install job");
         assert!(self.state.is_due(self.node(node), &job));
-        let Some(Task::Install(argument)) = job.task() else { panic!("{job:?}") };
-        serde_json::from_str(argument).unwrap()
+        job.task().cloned().expect("a task")
+    }
+
+    #[track_caller]
+    fn install_target(&mut self, node: &NodeId) -> Target {
+        self.install_argument(node).update_target().cloned().expect("a job that installs software")
+    }
+
+    #[track_caller]
+    fn os_install(&mut self, node: &NodeId) -> OsInstall {
+        let JobArgument::OsInstall(install) = self.install_argument(node) else { panic!("no OS is installed") };
+        *install
     }
 
     #[track_caller]
@@ -125,7 +136,7 @@ fn machine_gets_its_os_then_reboots_then_gets_its_software() {
     let (mut world, node) = with_worker(&Install { software: Some(SoftwareSource::Bundle), ..os() });
     world.assert_install_fails(&node, "muster os-image upload debian");
     world.done(add(os_image("debian")));
-    let OsInstall { image, wipe, .. } = world.install_argument(&node);
+    let OsInstall { image, wipe, .. } = world.os_install(&node);
     assert_eq!((image.name.as_str(), wipe.as_str()), (DISK_IMAGE, ""));
     world.end_install(&node, done(None));
     assert_eq!(world.install_job(&node), None, "the machine still runs from memory");
@@ -134,7 +145,7 @@ fn machine_gets_its_os_then_reboots_then_gets_its_software() {
     world.boot(&node, on_disk(9), "from-disk");
     world.assert_install_fails(&node, "muster bundle create v1.36.2 --arch x86_64");
     world.done(add(bundle(VERSION)));
-    let target: Target = world.install_argument(&node);
+    let target = world.install_target(&node);
     assert_eq!((target.version.as_str(), target.software), (VERSION, Some(SoftwareSource::Bundle)));
     assert!(target.files.len() > 1 && target.files.iter().all(|file| file.name != CONTROL_PLANE_IMAGES));
     let job = world.install_job(&node).unwrap().id;
@@ -157,7 +168,7 @@ fn control_plane_gets_no_init_lock_before_its_software() {
     pass(&mut world);
     world.set_install(&software(SoftwareSource::Packages));
     assert!(world.apply(grant.clone()).is_err() && world.state.join_blocker(world.node(&node)).is_some());
-    assert!(world.install_argument::<Target>(&node).control_plane);
+    assert!(world.install_target(&node).control_plane);
     world.end_install(&node, done(None));
     assert!(world.apply(grant.clone()).is_err(), "the preflight report must be evaluated again");
     pass(&mut world);
@@ -179,7 +190,7 @@ fn failed_install_is_retried_after_its_backoff_or_after_a_change() {
     world.done(retry(&node));
     world.end_install(&node, failed("foreign configuration"));
     world.set_install(&Install { replace_runtime_config: true, ..software(SoftwareSource::Packages) });
-    assert!(world.install_argument::<Target>(&node).replace_runtime_config);
+    assert!(world.install_target(&node).replace_runtime_config);
     world.set_install(&Install::default());
     assert_eq!((world.install_job(&node), world.node(&node).phase), (None, Phase::Preflight));
 }
@@ -200,7 +211,7 @@ fn software_is_installed_again_after_a_reboot_and_is_never_newer_than_an_api_ser
     run(&mut world, [VERSION, "v1.37.0"]);
     assert_eq!(world.install_job(&node), None);
     run(&mut world, ["", "v1.36.1"]);
-    assert_eq!(world.install_argument::<Target>(&node).version, "v1.36.1");
+    assert_eq!(world.install_target(&node).version, "v1.36.1");
 }
 
 #[test]
@@ -259,7 +270,7 @@ fn installed_machine_boots_from_disk_until_its_node_is_removed() {
 fn open_job_is_replaced_when_its_settings_are_withdrawn() {
     let (mut world, node) =
         with_worker(&Install { replace_runtime_config: true, ..software(SoftwareSource::Packages) });
-    assert!(world.install_argument::<Target>(&node).replace_runtime_config);
+    assert!(world.install_target(&node).replace_runtime_config);
     world.set_install(&software(SoftwareSource::Packages));
-    assert!(!world.install_argument::<Target>(&node).replace_runtime_config);
+    assert!(!world.install_target(&node).replace_runtime_config);
 }

@@ -15,6 +15,7 @@ mod restored_records;
 mod update_checks;
 
 use muster_cluster::{
+    JobArgument,
     condition::ClusterCondition::{ControllerManagerReady, SchedulerReady},
     maintenance::{
         drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
@@ -81,7 +82,7 @@ struct Fleet {
     /// The Nodes that have a cordon which Muster did not set.
     cordoned: Vec<String>,
     /// The completed maintenance jobs, with their arguments.
-    done: Vec<(NodeId, JobKind, String)>,
+    done: Vec<(NodeId, JobKind, JobArgument)>,
     /// Whether an API server reports its new version after its upgrade.
     reports_versions: bool,
     /// The state of the Leases, or `None` if they are being renewed.
@@ -172,7 +173,7 @@ impl Fleet {
     fn execute(&mut self, job: &Job) {
         if let JobInput::Maintenance(argument) = &job.input {
             self.done.push((job.node.clone(), job.kind, argument.clone()));
-            let Target { version, generation, .. } = serde_json::from_str(argument).unwrap_or_default();
+            let Target { version, generation, .. } = argument.update_target().cloned().unwrap_or_default();
             if generation > 0 {
                 self.apply_generation(&job.node, job.kind, generation);
             } else if job.kind == JobKind::UpdateKubelet {
@@ -319,7 +320,7 @@ fn upgrade_across_two_minor_versions_finishes_the_first_before_starting_the_seco
     assert!(matches!(refusal, Refusal::Invalid { .. }) && refusal.to_string().contains("v1.38.1"), "{refusal}");
     fleet.run();
     assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
-    let told = fleet.done.iter().map(|(_, kind, argument)| (*kind, serde_json::from_str::<Target>(argument).unwrap()));
+    let told = fleet.done.iter().map(|(_, kind, argument)| (*kind, argument.update_target().unwrap().clone()));
     let mut order: Vec<_> = told.map(|(kind, target)| (target.version, kind.to_string(), target.first)).collect();
     assert_eq!(order.len(), 2 * (5 + 3 + 5));
     order.dedup();
@@ -338,7 +339,7 @@ fn control_plane_upgrade_is_blocked_until_all_etcd_members_run_at_least_3_5_26()
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::UpgradeEtcd), [id(1), id(3)]);
-    assert!(fleet.done.iter().all(|(.., argument)| argument.contains("3.6.11-0")));
+    assert!(fleet.done.iter().all(|(.., argument)| argument.update_target().unwrap().etcd_tag == "3.6.11-0"));
     assert_eq!((fleet.waits(), fleet.jobs(JobKind::UpdateControlPlane)), (vec![Wait::EtcdTooOld], vec![]));
     fleet.etcd = ["3.6.11", "", "3.6.11"];
     fleet.run();

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use muster_cluster::Cause;
+use muster_cluster::{Cause, JobArgument};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
@@ -204,7 +204,7 @@ fn mk_job(kind: JobKind, mode: Mode, payload: Payload) -> Job {
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload,
-        argument: String::new(),
+        argument: JobArgument::None,
         config_path: None,
         limit: None,
         state_dir: PathBuf::from("/nowhere"),

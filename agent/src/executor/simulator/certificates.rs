@@ -1,7 +1,7 @@
 //! The certificates of a simulated control-plane node. Only their expiry dates are modelled.
 
-use muster_cluster::Cause;
-use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS, RenewalSettings};
+use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
+use muster_cluster::{Cause, JobArgument};
 use muster_common::files;
 
 use super::Simulator;
@@ -33,8 +33,8 @@ impl Simulator {
         if is_renewal && self.has_fault("RenewalFails") {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
-        let settings: RenewalSettings = serde_json::from_str(&job.argument).unwrap_or_default();
-        let life_ms = settings.life_ms.unwrap_or(DEFAULT_LIFETIME_MS);
+        let life_ms = if let JobArgument::Renewal(settings) = &job.argument { settings.life_ms } else { None };
+        let life_ms = life_ms.unwrap_or(DEFAULT_LIFETIME_MS);
         let (kind, ends_ms) = (CertificateKind::Renewable, unix_ms().saturating_add(life_ms));
         let created = NAMES.map(|name| CertificateValidity { name: name.to_owned(), kind, ends_ms, life_ms });
         files::replace(file, 0o600, serde_json::json!(created).to_string().as_bytes()).map_err(|error| {

@@ -5,7 +5,6 @@
 
 use muster_cluster::Cause;
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
-use muster_cluster::maintenance::upgrade::Target;
 use muster_common::files;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -66,7 +65,7 @@ impl Simulator {
         if self.fault_value("Fails=").is_some_and(|kind| kind == job.kind.to_string()) {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
-        let target = || serde_json::from_str::<Target>(&job.argument).unwrap_or_default();
+        let target = || job.argument.update_target().cloned().unwrap_or_default();
         let mut versions = self.versions();
         match (job.kind, self.fault_value("Boots=")) {
             // A configuration change keeps all versions.

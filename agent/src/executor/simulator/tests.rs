@@ -1,3 +1,5 @@
+use muster_cluster::JobArgument;
+use muster_cluster::maintenance::upgrade::Target;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -14,7 +16,7 @@ fn mk_job(dir: &Path, attempt: u32, step: &str, kind: JobKind, mode: Mode) -> Jo
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload: Payload::default(),
-        argument: String::new(),
+        argument: JobArgument::None,
         config_path: None,
         limit: None,
         state_dir: dir.to_owned(),
@@ -136,7 +138,8 @@ async fn simulator_reports_the_last_applied_kubelet_configuration_and_keeps_its_
         let mut job = mk_job(dir.path(), 1, "step", kind, Mode::Fresh);
         let (path, content) = (path.to_owned(), content.to_string().into_bytes().into());
         job.payload.files.push(instruction::PayloadFile { path, mode: 0o600, content, transient: false });
-        job.argument = json!({ "generation": 2, "version": "v1.99.0" }).to_string();
+        let target = Target { generation: 2, version: "v1.99.0".to_owned(), ..Target::default() };
+        job.argument = JobArgument::Update(Box::new(target));
         play(options.clone(), job).await;
         let report = Simulator::new(options.clone()).preflight(true, Some("v1.34.3"));
         assert_eq!((report.generation, report.kubelet_digest.as_str()), expected, "{kind:?}");

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex};
 use std::{fs, io};
 
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
-use muster_cluster::{Cause, Role};
+use muster_cluster::{Cause, JobArgument, Role};
 use tokio::net::UnixListener;
 
 use super::Kubeadm;

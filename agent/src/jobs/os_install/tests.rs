@@ -7,6 +7,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use muster_cluster::install::OsInstall;
 use muster_cluster::install::disk::DiskSelector;
 use muster_cluster::maintenance::upgrade::NamedFile;
 use sha2::{Digest as _, Sha256};
@@ -137,7 +138,7 @@ impl Rig {
             disk: DiskSelector { serial: serial.to_owned(), ..DiskSelector::default() },
             wipe: wipe.to_owned(),
         };
-        mk_job(step, serde_json::to_string(&input).unwrap(), &self.state_dir)
+        mk_job(step, input, &self.state_dir)
     }
 
     async fn install(&self, step: &str, serial: &str, wipe: &str) -> Result<String, String> {
@@ -200,7 +201,7 @@ impl Drop for Rig {
     }
 }
 
-fn mk_job(step: &str, argument: String, state_dir: &Path) -> Job {
+fn mk_job(step: &str, input: OsInstall, state_dir: &Path) -> Job {
     Job {
         key: Key { attempt: 1, step: step.to_owned() },
         kind: JobKind::InstallOs,
@@ -208,7 +209,7 @@ fn mk_job(step: &str, argument: String, state_dir: &Path) -> Job {
         node_name: "w1".to_owned(),
         kubernetes_version: String::new(),
         payload: Payload::default(),
-        argument,
+        argument: JobArgument::OsInstall(Box::new(input)),
         config_path: None,
         limit: None,
         state_dir: state_dir.to_owned(),
@@ -226,7 +227,7 @@ async fn cluster_member_is_refused() {
         let root = tempfile::tempdir().unwrap();
         write(&root.path().join(trace), "");
         let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
-        let job = mk_job("job-1", "{}".to_owned(), root.path());
+        let job = mk_job("job-1", OsInstall::default(), root.path());
         let reporter = mk_reporter(&job);
         let result = Box::pin(kubeadm.execute(job, &reporter)).await;
         assert!(matches!(result, JobResult::Failed(Failure { cause: Cause::AlreadyJoined, .. })), "{result:?}");

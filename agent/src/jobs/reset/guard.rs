@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use muster_cluster::JobArgument;
 use tokio::time::{Instant, sleep};
 
 use crate::instruction::{JobKind, Mode};
@@ -102,9 +103,11 @@ impl Kubeadm {
                 Err(_) => sleep(RETRY_INTERVAL).await,
             }
         };
-        let is_confirmed = job.kind == JobKind::Reset && !job.argument.is_empty();
-        if is_confirmed && !matches!(unproven, Unproven::KubeadmRunning) {
-            return Ok(ResetProof(SafetyReason::Confirmed(job.argument.clone())));
+        if let (JobKind::Reset, JobArgument::Text(user)) = (job.kind, &job.argument)
+            && !user.is_empty()
+            && !matches!(unproven, Unproven::KubeadmRunning)
+        {
+            return Ok(ResetProof(SafetyReason::Confirmed(user.clone())));
         }
         Err(unproven)
     }

@@ -1,7 +1,7 @@
 //! The job that takes a control plane out of service before its etcd member is removed.
 
 use muster_cluster::Cause;
-use muster_cluster::job::REMOVE_MEMBER;
+use muster_cluster::job::{JobArgument, RemovalMode};
 use muster_cluster::maintenance::upgrade::Target;
 use tokio::time::Instant;
 
@@ -42,7 +42,7 @@ impl Upgrade<'_> {
         }
         virtual_ip::remove(self.host).await.map_err(|why| failed(Cause::ResetFailed, why))?;
         self.hand_over_leadership().await?;
-        if self.job.argument == REMOVE_MEMBER {
+        if self.job.argument == JobArgument::Removal(RemovalMode::RemoveMember) {
             self.phase("etcd");
             let removed = Box::pin(self.kubeadm.remove_own_member(self.job, self.reporter)).await;
             removed.map_err(|why| {

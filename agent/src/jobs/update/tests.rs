@@ -14,6 +14,7 @@ mod stock_machine;
 
 use std::sync::{Arc, Mutex};
 
+use muster_cluster::JobArgument;
 use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
 use muster_cluster::maintenance::upgrade::NamedFile;
 use sha2::{Digest as _, Sha256};
@@ -74,10 +75,15 @@ async fn execute_with(host: &Arc<Scripted>, kind: JobKind, target: &Target, payl
 }
 
 async fn execute_on(kubeadm: &Kubeadm, kind: JobKind, target: &Target, payload: Payload) -> Result<(), Failure> {
-    execute_argument(kubeadm, kind, serde_json::to_string(target).unwrap(), payload).await
+    execute_argument(kubeadm, kind, JobArgument::Update(Box::new(target.clone())), payload).await
 }
 
-async fn execute_argument(kubeadm: &Kubeadm, kind: JobKind, argument: String, payload: Payload) -> Result<(), Failure> {
+async fn execute_argument(
+    kubeadm: &Kubeadm,
+    kind: JobKind,
+    argument: JobArgument,
+    payload: Payload,
+) -> Result<(), Failure> {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
         kind,

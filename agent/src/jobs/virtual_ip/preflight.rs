@@ -3,8 +3,8 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use muster_cluster::Cause;
 use muster_cluster::virtual_ip::Requirement;
+use muster_cluster::{Cause, JobArgument};
 
 use super::LOOKUP_TIMEOUT;
 use super::files::{Programs, router_id};
@@ -19,13 +19,10 @@ const KUBELET_FLAG_FILES: [&str; 3] =
     ["/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 const OTHER_ADDRESS: &str = "set spec.kubernetes.virtualIP to a free address of the control planes' subnet";
 
-/// Runs the `check-virtual-ip` job, whose argument is a [`Requirement`] as JSON.
+/// Runs the `check-virtual-ip` job, whose argument is a [`Requirement`].
 pub(crate) async fn run_job(host: &dyn Host, job: &Job) -> JobResult {
-    let outcome = match serde_json::from_str(&job.argument) {
-        Ok(requirement) => Box::pin(check(host, &requirement)).await,
-        Err(error) => Err(format!("the server sent an invalid virtual IP: {error}")),
-    };
-    match outcome {
+    let JobArgument::VirtualIp(requirement) = &job.argument else { return JobResult::Failed(job.wrong_argument()) };
+    match Box::pin(check(host, requirement)).await {
         Ok(()) => JobResult::Succeeded(Observations::default()),
         Err(problem) => JobResult::Failed(Failure::untouched(Cause::PreflightFailed, problem)),
     }

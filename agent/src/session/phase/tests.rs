@@ -5,7 +5,7 @@ mod restore;
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_cluster::{Cause, JobArgument};
 
 use super::*;
 use crate::report::{EtcdMember, EtcdMembers, Membership, NodeObservation, Tristate};
@@ -18,7 +18,7 @@ fn mk_step(id: &str, kind: JobKind) -> Step {
         done: false,
         payload: None,
         limit: Some(Duration::from_secs(60)),
-        argument: String::new(),
+        argument: Ok(JobArgument::None),
     }
 }
 

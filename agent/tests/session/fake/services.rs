@@ -359,6 +359,7 @@ fn instruction(world: &World, id: &str, revision: u64) -> join::Instruction {
         open: *open,
         done: done(name),
         payload: (*open && *kind != JobKind::WaitReady).then(|| seal(world, id, name)),
+        argument: world.argument.clone(),
         ..join::Step::default()
     };
     let steps: Vec<join::Step> = world.steps.iter().map(step).collect();

@@ -2,10 +2,11 @@
 
 use anyhow::Context as _;
 use muster_cluster::{
+    JobArgument,
     configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange},
     maintenance::upgrade::Target,
 };
-use muster_state::record::{Cluster, Generation, JobInput, Pool};
+use muster_state::record::{Cluster, Generation, Pool};
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records};
@@ -15,11 +16,10 @@ fn file(path: &str, mode: u32, content: &str) -> File {
     File { path: path.to_owned(), mode, content: Zeroizing::new(content.as_bytes().to_vec()), transient: false }
 }
 
-/// Parses the parameters of a job that applies a version of the cluster's configuration to a node.
+/// Returns the target of a job that applies a version of the cluster's configuration to a node.
 /// Returns `None` for any other job.
-pub(super) fn target(input: &JobInput) -> Option<Target> {
-    let JobInput::Maintenance(argument) = input else { return None };
-    serde_json::from_str(argument).ok().filter(|target: &Target| target.generation != 0)
+pub(super) fn target(argument: &JobArgument) -> Option<&Target> {
+    argument.update_target().filter(|target| target.generation != 0)
 }
 
 /// Returns the files for a node in `pool`: those from `spec.files`, and the kubeadm patch with the

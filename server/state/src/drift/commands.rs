@@ -1,12 +1,13 @@
 //! State machine commands for drift correction.
 
+use muster_cluster::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
     drift::is_machine_drift_check,
     message::msg,
-    record::{Job, JobInput, JobKind, JobState, Task},
+    record::{Job, JobInput, JobKind, JobState},
     state::Context,
 };
 
@@ -27,7 +28,7 @@ impl ReconcileMachine {
         }
         let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
         let failures = last.filter(|job| job.state == JobState::Failed).map_or(0, |job| job.failures);
-        let (kind, input) = (JobKind::ReconcileControlPlane, JobInput::Task(Box::new(Task::ReconcileMachine)));
+        let (kind, input) = (JobKind::ReconcileControlPlane, JobInput::Task(JobArgument::None));
         let number = state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
         state.refresh_if_exclusive(kind, &self.node);
         Ok(number)

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::restore::SnapshotJob;
+use muster_cluster::{JobArgument, restore::SnapshotJob};
 use serde::{Deserialize, Serialize};
 
 use super::is_snapshot_id;
@@ -10,7 +10,7 @@ use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     jobs::commands::check_agent_supports,
     message::{Message, msg},
-    record::{Cluster, DiscardedSnapshot, Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey, Task},
+    record::{Cluster, DiscardedSnapshot, Job, JobInput, JobKind, Snapshot, SnapshotContent, SnapshotKey},
     state::Context,
 };
 
@@ -46,7 +46,7 @@ impl BeginSnapshot {
             return Err(Refusal::Exists { kind: "job".into(), name: JobKind::TakeSnapshot.to_string() });
         }
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
-        let input = JobInput::Task(Box::new(Task::TakeSnapshot(SnapshotJob { id: key.id.clone(), without_quorum })));
+        let input = JobInput::Task(JobArgument::Snapshot(SnapshotJob { id: key.id.clone(), without_quorum }));
         state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
         if let Some(Cluster { snapshots, etcd_data, .. }) = state.clusters.get_mut(&id) {
             etcd_data.revision_before_snapshot = etcd_data.revision;

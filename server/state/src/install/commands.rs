@@ -7,7 +7,7 @@ use super::{Need, digest};
 use crate::{
     NodeId, Reason, Refusal, State,
     message::{Message, msg},
-    record::{Job, JobInput, Node, Task},
+    record::{Job, JobInput, Node},
     state::Context,
 };
 
@@ -40,8 +40,8 @@ impl AdvanceInstall {
         if let Some((kind, failures, argument)) = next {
             // Retries would otherwise displace the records of other jobs.
             node.jobs.retain(|job| job.kind != kind);
-            node.install.argument = Some(digest(&[&argument]));
-            let input = JobInput::Task(Box::new(Task::Install(argument)));
+            node.install.argument = Some(digest(&argument));
+            let input = JobInput::Task(argument);
             state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
         }
         state.refresh_node(&self.node);

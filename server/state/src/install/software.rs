@@ -1,6 +1,7 @@
 //! Selects the version and the files of the node software, for joins and upgrades.
 
 use muster_cluster::{
+    JobArgument,
     artifact::ArtifactKind,
     claim,
     enums::SoftwareSource,
@@ -8,7 +9,6 @@ use muster_cluster::{
     maintenance::upgrade::{NamedFile, Target},
     release::{Release, VersionNumbers},
 };
-use serde_json::json;
 
 use super::{Need, digest};
 use crate::{
@@ -48,8 +48,8 @@ impl State {
         if let Some(why) = self.missing_bundle(cluster, node, &release) {
             return Some(Need::Blocked(why));
         }
-        let argument = json!(self.software_target(cluster, node, Some(&release))).to_string();
-        let is_installed = node.install.software == Some(digest(&[&argument, &node.boot_id]));
+        let argument = JobArgument::Update(Box::new(self.software_target(cluster, node, Some(&release))));
+        let is_installed = node.install.software == Some(digest(&(&argument, &node.boot_id)));
         (!is_installed).then_some(Need::Job(JobKind::InstallSoftware, argument))
     }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod report;
 
+use muster_cluster::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -223,7 +224,8 @@ pub struct SubmitJob {
 
 impl SubmitJob {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
-        let (node, input) = (state.node(&self.node)?, JobInput::Order(self.argument.clone()));
+        let text = (!self.argument.is_empty()).then(|| JobArgument::Text(self.argument.clone()));
+        let (node, input) = (state.node(&self.node)?, JobInput::Order(text.unwrap_or_default()));
         let Some(rules) = self.kind.submission_rules() else {
             return Err(Refusal::invalid("kind", msg::job_kind_reserved(&self.kind)));
         };

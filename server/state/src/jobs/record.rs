@@ -2,6 +2,7 @@
 //! a joined machine), a user-requested job, or part of an upgrade or reboot. See
 //! docs/decisions/0018-single-job-model.md.
 
+use muster_cluster::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,19 +11,19 @@ use crate::{
     record::{EtcdMember, JobKind, Node},
 };
 
-/// The category of a job, with the input for that category.
+/// The category of a job, with the job's argument.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JobInput {
     /// A step of the node's join.
     #[default]
     Step,
-    /// A job that Muster's leader planned on its own, such as taking an etcd snapshot.
-    Task(Box<Task>),
-    /// A user-requested job, with its argument. The argument is empty if the job's kind takes none.
-    Order(String),
-    /// A part of an upgrade or a reboot, with its argument. The argument is cleared when the job
-    /// ends.
-    Maintenance(String),
+    /// An idempotent job that Muster's leader planned on its own, such as taking an etcd snapshot.
+    /// The argument of an install or an update check is cleared when the job ends.
+    Task(JobArgument),
+    /// A user-requested job.
+    Order(JobArgument),
+    /// A part of an upgrade, a reboot or a removal. The argument is cleared when the job ends.
+    Maintenance(JobArgument),
 }
 
 /// The lifecycle state of a job.
@@ -139,9 +140,17 @@ impl Job {
         matches!(self.input, JobInput::Maintenance(_))
     }
 
-    /// Returns the job's input if the leader planned the job, and `None` otherwise.
-    pub fn task(&self) -> Option<&Task> {
-        if let JobInput::Task(task) = &self.input { Some(task) } else { None }
+    /// Returns the job's argument if the leader planned the job, and `None` otherwise.
+    pub fn task(&self) -> Option<&JobArgument> {
+        if let JobInput::Task(argument) = &self.input { Some(argument) } else { None }
+    }
+
+    /// Returns the job's stored argument. A join step has none.
+    pub fn argument(&self) -> &JobArgument {
+        match &self.input {
+            JobInput::Step => &JobArgument::None,
+            JobInput::Task(argument) | JobInput::Order(argument) | JobInput::Maintenance(argument) => argument,
+        }
     }
 
     /// Returns the earliest time at which a failed job that the leader planned may be retried, in
@@ -208,25 +217,4 @@ impl Node {
         ended.truncate(ended.len().saturating_sub(limits::ENDED_JOBS_KEPT));
         self.jobs.retain(|job| ended.iter().all(|(_, id)| *id != job.id));
     }
-}
-
-/// The input of a background job that the leader schedules on its own, such as an etcd snapshot.
-/// Every such job is idempotent.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub enum Task {
-    /// Take an etcd snapshot.
-    TakeSnapshot(muster_cluster::restore::SnapshotJob),
-    /// Restore the CAs that kubeadm dropped from the control plane's kubeconfigs.
-    ReconcileMachine,
-    /// Check that the machine can download what a planned upgrade needs. Holds the job's argument,
-    /// which is cleared when the job ends.
-    CheckUpdate(String),
-    /// Check that the control plane can hold a virtual IP.
-    CheckVirtualIp(muster_cluster::virtual_ip::Requirement),
-    /// Do this machine's part of a restore. The job's kind selects the part.
-    Restore(muster_cluster::restore::RestoreTarget),
-    /// Install an operating system or the node software before the join. Holds the job's argument,
-    /// which is cleared when the job ends.
-    Install(String),
 }

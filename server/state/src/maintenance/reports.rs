@@ -1,7 +1,7 @@
 //! Records the results of upgrade and reboot jobs, drains and cluster inspections.
 
 use muster_cluster::{
-    claim,
+    JobArgument, claim,
     maintenance::{
         drain::{Drain, DrainOptions, Drained, PodsLeft},
         upgrade::Survey,
@@ -32,7 +32,7 @@ impl State {
     pub(crate) fn record_maintenance_result(&mut self, job: &Job) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
-        node.job_mut(&job.id).into_iter().for_each(|job| job.input = JobInput::Maintenance(String::new()));
+        node.job_mut(&job.id).into_iter().for_each(|job| job.input = JobInput::Maintenance(JobArgument::None));
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
         cluster.maintenance.moved_ms = now_ms;
         self.changes.push(Change::Cluster(cluster.id.clone()));

@@ -1,6 +1,6 @@
 //! The changes to the records that each stage of a restore makes.
 
-use muster_cluster::{claim, configuration::difference::Component};
+use muster_cluster::{JobArgument, claim, configuration::difference::Component};
 
 use super::RestoreAction;
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     message::{Message, msg},
     record::{
         Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, ManifestsOutcome, Node, Restore, RestoreStage,
-        Snapshot, Task,
+        Snapshot,
     },
 };
 
@@ -53,7 +53,7 @@ impl State {
         let Some(restore) = self.restore_mut(id).map(|restore| restore.clone()) else { return };
         // The count of earlier failures sets the backoff.
         let failures = self.nodes.get(node).and_then(|node| restore.job(node, kind)).map_or(0, |job| job.failures);
-        let input = JobInput::Task(Box::new(Task::Restore(restore.target)));
+        let input = JobInput::Task(JobArgument::Restore(restore.target));
         self.add_job(node, kind, |job| Job { input, failures, ..job });
     }
 

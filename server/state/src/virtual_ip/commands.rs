@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::virtual_ip::FIELD;
+use muster_cluster::{JobArgument, virtual_ip::FIELD};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -10,7 +10,7 @@ use crate::{
     jobs::control_plane_lock::why_unable,
     limits,
     message::msg,
-    record::{Job, JobInput, JobKind, Task},
+    record::{Job, JobInput, JobKind},
     state::Context,
 };
 
@@ -41,7 +41,7 @@ impl CheckVirtualIp {
             return Err(Refusal::invalid(FIELD, msg::virtual_ip_needs_control_plane()));
         }
         let requirement = state.virtual_ip_requirement(&self.cluster, self.address, &limits::clip(&self.endpoint));
-        let input = JobInput::Task(Box::new(Task::CheckVirtualIp(requirement)));
+        let input = JobInput::Task(JobArgument::VirtualIp(Box::new(requirement)));
         let first = state.last_job + 1;
         for id in &nodes {
             if let Some(node) = state.nodes.get_mut(id) {

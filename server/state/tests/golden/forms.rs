@@ -4,6 +4,7 @@
 
 use std::{collections::BTreeSet, fs};
 
+use muster_cluster::JobArgument;
 use muster_state::{
     CommandEnvelope, Refusal, Reply, State,
     record::{ClusterLock, CsrRecord, EtcdView},
@@ -81,13 +82,14 @@ impl Prober {
 
 #[test]
 fn stored_types_reject_unknown_fields_and_their_known_fields_match_the_golden_file() {
-    let kinds: [(&str, DecodeErrorFn); 6] = [
+    let kinds: [(&str, DecodeErrorFn); 7] = [
         ("command/", decode_error::<CommandEnvelope>),
         ("reply/", decode_error::<Result<Reply, Refusal>>),
         ("refusal/", decode_error::<Result<Reply, Refusal>>),
         ("record/EtcdView.json", decode_error::<EtcdView>),
         ("record/Lock", decode_error::<ClusterLock>),
         ("record/CsrRecord", decode_error::<CsrRecord>),
+        ("record/JobArguments", decode_error::<Vec<JobArgument>>),
     ];
     let mut expected = BTreeSet::new();
     let mut probe = |refuses, text: &str| {

@@ -19,7 +19,7 @@ fn with_consent() -> (World, NodeId) {
 
 /// Returns the disk that the node's next job may wipe.
 fn wiped(world: &mut World, node: &NodeId) -> String {
-    world.install_argument::<OsInstall>(node).wipe
+    world.os_install(node).wipe
 }
 
 #[test]

@@ -60,7 +60,7 @@ impl Fleet {
 
     /// Returns and forgets the completed jobs, each with its node and the generation that it applied.
     pub(super) fn take_jobs(&mut self) -> Vec<(NodeId, JobKind, u64)> {
-        let generation = |argument: &str| serde_json::from_str::<Target>(argument).unwrap().generation;
+        let generation = |argument: &JobArgument| argument.update_target().unwrap().generation;
         self.done.drain(..).map(|(node, kind, argument)| (node, kind, generation(&argument))).collect()
     }
 
@@ -254,10 +254,10 @@ fn configuration_change_is_rolled_out_before_a_version_upgrade_that_was_requeste
     let mut fleet = configured();
     fleet.world.done(UpdateCluster { rollout: Some(upgrade(&[NEW])), ..fleet.update(&[with_verbosity(2)]) });
     fleet.run_to(&id(4), PrepareUpdate);
-    assert!(fleet.done.iter().all(|(.., argument)| argument.contains(OLD)));
+    assert!(fleet.done.iter().all(|(.., argument)| argument.update_target().unwrap().version == OLD));
     assert_eq!((fleet.published(), fleet.take_jobs()), (2, pass(&[1, 2, 3], UpdateControlPlane, 2)));
     fleet.run();
-    assert!(fleet.done.iter().all(|(.., argument)| argument.contains(NEW)));
+    assert!(fleet.done.iter().all(|(.., argument)| argument.update_target().unwrap().version == NEW));
     assert_eq!((fleet.jobs(UpdateControlPlane).len(), fleet.jobs(UpdateKubelet).len()), (3, 5));
     assert_eq!(fleet.reason(), "Applied");
 }

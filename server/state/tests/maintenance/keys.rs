@@ -45,8 +45,7 @@ fn each_control_plane_needs_its_own_recent_check_and_its_job_lists_the_cleared_k
     fleet.world.done(check(&fleet, 1, cleared()));
     let before_restart = check(&fleet, 2, cleared());
     let job = fleet.run_to(&id(1), UpdateControlPlane);
-    let JobInput::Maintenance(argument) = &job.input else { panic!("{job:?}") };
-    assert_eq!(serde_json::from_str::<Target>(argument).unwrap().cleared_keys, [key("one")]);
+    assert_eq!(job.argument().update_target().unwrap().cleared_keys, [key("one")]);
     fleet.execute(&job);
     fleet.world.done(before_restart);
     fleet.run();

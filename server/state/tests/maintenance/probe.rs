@@ -21,7 +21,7 @@ impl Fleet {
     /// Returns for each completed `update-kubelet` job whether it had to start a Pod.
     fn probed(&self) -> Vec<bool> {
         let jobs = self.done.iter().filter(|(_, kind, _)| *kind == JobKind::UpdateKubelet);
-        jobs.map(|(.., argument)| serde_json::from_str::<Target>(argument).unwrap().probe).collect()
+        jobs.map(|(.., argument)| argument.update_target().unwrap().probe).collect()
     }
 }
 

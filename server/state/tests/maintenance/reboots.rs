@@ -10,6 +10,10 @@ use muster_state::{
 
 use super::*;
 
+fn reboot_from(boot_id: &str) -> JobArgument {
+    JobArgument::Reboot { boot_id: boot_id.into(), undrained: None }
+}
+
 #[test]
 fn manually_drained_node_counts_towards_max_unavailable_until_it_is_uncordoned() {
     let mut fleet = Fleet::new();
@@ -127,7 +131,7 @@ fn upgrade_of_a_diskless_node_fails_if_the_node_reboots_into_the_old_version() {
     fleet.world.done(upgrade(&[NEW, "v1.38.1"]));
     fleet.run();
     let own: Vec<_> = fleet.done.iter().filter(|(node, ..)| *node == id(4)).collect();
-    assert_eq!(own, [&(id(4), JobKind::Reboot, "boot-1".to_owned())]);
+    assert_eq!(own, [&(id(4), JobKind::Reboot, reboot_from("boot-1"))]);
     let failure = fleet.world.node(&id(4)).maintenance.failure.clone().unwrap();
     assert!(
         failure.to_string().contains("rebooted with kubelet v1.36.2") && failure.to_string().contains("v1.38.1"),
@@ -136,7 +140,7 @@ fn upgrade_of_a_diskless_node_fails_if_the_node_reboots_into_the_old_version() {
     fleet.send_hello(&id(4), OLD, |hello| hello.boot_id = "boot-2".into());
     fleet.world.done(RetryNode { node: id(4), automatic: false });
     let job = fleet.run_to(&id(4), JobKind::Reboot);
-    assert_eq!(job.input, JobInput::Maintenance("boot-2".into()));
+    assert_eq!(job.input, JobInput::Maintenance(reboot_from("boot-2")));
     fleet.send_hello(&id(4), "v1.38.1", |hello| hello.boot_id = "boot-3".into());
     fleet.run();
     assert_eq!((fleet.cluster().maintenance.running(), fleet.step(&id(4))), (None, None));
@@ -156,7 +160,7 @@ fn diskless_node_that_enrols_again_after_a_planned_reboot_is_not_rebooted_a_seco
     fleet.send_hello(&back, OLD, |hello| (hello.boot_id, hello.facts.ephemeral_state) = ("boot-2".into(), true));
     fleet.run();
     // Given the previous boot ID, the agent only reports that it has already rebooted.
-    assert_eq!(fleet.done, [(back.clone(), JobKind::Reboot, "boot-1".to_owned())]);
+    assert_eq!(fleet.done, [(back.clone(), JobKind::Reboot, reboot_from("boot-1"))]);
     assert!(fleet.step(&back).is_none() && fleet.world.node(&back).maintenance.last.is_some());
 }
 

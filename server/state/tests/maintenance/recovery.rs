@@ -1,6 +1,6 @@
 //! Tests of repairing and rebooting control planes that are down.
 
-use muster_cluster::configuration::difference::Difference;
+use muster_cluster::{configuration::difference::Difference, job::UndrainedReboot};
 use muster_state::{maintenance::record::RolloutOptions, record::LinkCondition};
 
 use super::configuration::{configured, with_verbosity};
@@ -95,11 +95,13 @@ fn control_plane_reboots_without_a_drain_while_the_api_is_down_if_etcd_keeps_quo
         fleet.world.apply(request).map_err(|refusal| refusal.to_string())?;
         fleet.advance();
         let [job] = &open_jobs(fleet)[..] else { panic!("{:?}", fleet.waits()) };
-        let (Reboot, JobInput::Maintenance(argument)) = (job.kind, &job.input) else { panic!("{job:?}") };
-        Ok::<_, String>(argument.split_once('/').unwrap().1.to_owned())
+        let (Reboot, JobArgument::Reboot { undrained: Some(mode), .. }) = (job.kind, job.argument()) else {
+            panic!("{job:?}")
+        };
+        Ok::<_, String>(*mode)
     };
     let reboot = || ask(NodeAction::Reboot, &id(1));
-    assert_eq!(argument(&mut without_api(), reboot()).unwrap(), "keep-quorum");
+    assert_eq!(argument(&mut without_api(), reboot()).unwrap(), UndrainedReboot::KeepQuorum);
 
     let degraded = || {
         let mut fleet = without_api();
@@ -110,11 +112,11 @@ fn control_plane_reboots_without_a_drain_while_the_api_is_down_if_etcd_keeps_quo
     let mut fleet = degraded();
     assert!(argument(&mut fleet, reboot()).unwrap_err().contains("--force"));
     let drain = DrainOptions { force: Some(true), ..DrainOptions::default() };
-    assert_eq!(argument(&mut fleet, MaintainNodes { drain, ..reboot() }).unwrap(), "force");
+    assert_eq!(argument(&mut fleet, MaintainNodes { drain, ..reboot() }).unwrap(), UndrainedReboot::Force);
 
     let mut fleet = degraded();
     stop(&mut fleet, &[1], &["etcd", "kube-apiserver"]);
-    assert_eq!(argument(&mut fleet, reboot()).unwrap(), "keep-quorum", "its member is not running");
+    assert_eq!(argument(&mut fleet, reboot()).unwrap(), UndrainedReboot::KeepQuorum, "its member is not running");
 }
 
 #[test]

@@ -4,7 +4,7 @@ mod histories;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::job::REMOVE_MEMBER;
+use muster_cluster::job::RemovalMode;
 use muster_state::{
     command::{
         ApproveNode, EtcdObserved, EvaluatePreflight, LockNode, ObserveEtcd, ObserveNodes, RecordNodeDeletion,
@@ -127,7 +127,7 @@ impl Model {
         if job.kind == JobKind::Decommission {
             assert!(!self.voters.contains_key(&name), "voter {name} is reset");
             self.reset.push(name);
-        } else if job.input == JobInput::Maintenance(REMOVE_MEMBER.into()) {
+        } else if job.input == JobInput::Maintenance(JobArgument::Removal(RemovalMode::RemoveMember)) {
             self.remove_member(&name);
         }
         self.fleet.execute(job);

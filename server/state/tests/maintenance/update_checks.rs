@@ -1,6 +1,6 @@
 //! Tests of the `check-update` jobs that are started when an upgrade is planned.
 
-use muster_state::{command::CheckUpdate, record::Task};
+use muster_state::command::CheckUpdate;
 
 use super::*;
 
@@ -27,7 +27,7 @@ fn update_check_runs_on_connected_nodes_that_need_the_release_and_takes_no_clust
     fleet.end(&job, JobOutcome::Failed { cause: "PreflightFailed".into(), message: "missing".into(), clean: true });
     let ended = checks(&fleet, 1).remove(0);
     assert_eq!(ended.evidence.message.quoted_text(), Some("missing"));
-    assert_eq!(ended.task(), Some(&Task::CheckUpdate(String::new())));
+    assert_eq!(ended.task(), Some(&JobArgument::None));
     assert_eq!(fleet.world.state.last_event, last_event);
 }
 
@@ -59,7 +59,7 @@ fn upgrade_of_a_bundle_pool_takes_its_files_from_the_bundle_unless_the_release_h
     fleet.run();
     let target = |machine| -> Target {
         let done = fleet.done.iter().find(|(node, kind, _)| *node == id(machine) && *kind == JobKind::UpdateKubelet);
-        serde_json::from_str(&done.unwrap().2).unwrap()
+        done.unwrap().2.update_target().unwrap().clone()
     };
     assert_eq!((target(1).software, target(1).files), (None, vec![runc]));
     let worker = target(4);

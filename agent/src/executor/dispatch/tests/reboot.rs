@@ -10,11 +10,22 @@ use crate::jobs::reboot::finding;
 /// outcome and the number of reboot commands issued.
 async fn reboot(boot_id: &str, host: &Arc<FakeHost>, stop_after: u64) -> (JobResult, usize) {
     host.write_atomic("/proc/sys/kernel/random/boot_id", 0, boot_id.as_bytes()).unwrap();
-    let job = Job { argument: "b1".to_owned(), ..mk_job(JobKind::Reboot, Mode::Fresh, Payload::default()) };
+    let argument = JobArgument::Reboot { boot_id: "b1".to_owned(), undrained: None };
+    let job = Job { argument, ..mk_job(JobKind::Reboot, Mode::Fresh, Payload::default()) };
     let (stop, after) = (job.stop.clone(), Duration::from_secs(stop_after));
     tokio::spawn(async move { tokio::time::timeout(after, stop.cancelled()).await.map_err(|_| stop.cancel()) });
     let outcome = execute(host, job).await.0;
     (outcome, host.calls().iter().filter(|call| call.trim().ends_with("reboot")).count())
+}
+
+#[tokio::test]
+async fn reboot_without_its_argument_fails_and_runs_no_command() {
+    let host = Arc::<FakeHost>::default();
+    host.write_atomic("/proc/sys/kernel/random/boot_id", 0, b"b1").unwrap();
+    let outcome = execute(&host, mk_job(JobKind::Reboot, Mode::Fresh, Payload::default())).await.0;
+    let message = "the server sent the wrong type of argument for reboot: none";
+    assert_eq!(outcome, JobResult::Failed(Failure::untouched(Cause::PayloadUnreadable, message)));
+    assert!(host.calls().is_empty());
 }
 
 fn host_with_output(call: &'static str, code: i32, line: &str) -> Arc<FakeHost> {

@@ -45,7 +45,7 @@ async fn adopt(host: &Arc<TestHost>, requirements: &Requirements, ca: &Certifica
     let pem = ca.pem();
     let files = [(CA_FILE, pem.as_str()), (APPLIED_PATH, "{}"), ("/etc/old.yaml", "sent"), ("/etc/new.yaml", "sent")];
     let payload = Payload { files: files.map(file).into(), ..Payload::default() };
-    match Box::pin(run_with(host, requirements, JobKind::Adopt, payload, "")).await.0 {
+    match Box::pin(run_with(host, requirements, JobKind::Adopt, payload, JobArgument::None)).await.0 {
         JobResult::Succeeded(_) => String::new(),
         JobResult::Failed(failure) => failure.message,
         JobResult::Stopped => panic!("the job was stopped"),

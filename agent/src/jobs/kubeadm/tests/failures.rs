@@ -15,14 +15,14 @@ const UNHEALTHY: &str =
 
 /// Runs a job and returns its outcome and the log lines sent to the server.
 pub(super) async fn run(host: &Arc<TestHost>, requirements: &Requirements, kind: JobKind) -> (JobResult, Vec<String>) {
-    run_with_argument(host, requirements, kind, "").await
+    run_with_argument(host, requirements, kind, JobArgument::None).await
 }
 
 pub(super) async fn run_with_argument(
     host: &Arc<TestHost>,
     requirements: &Requirements,
     kind: JobKind,
-    argument: &str,
+    argument: JobArgument,
 ) -> (JobResult, Vec<String>) {
     let config = "/run/muster/init.yaml";
     let file = |path: &str| {
@@ -43,7 +43,7 @@ pub(super) async fn run_with(
     requirements: &Requirements,
     kind: JobKind,
     payload: Payload,
-    argument: &str,
+    argument: JobArgument,
 ) -> (JobResult, Vec<String>) {
     let job = Job {
         key: Key { attempt: 1, step: "step".to_owned() },
@@ -52,7 +52,7 @@ pub(super) async fn run_with(
         node_name: "n1".to_owned(),
         kubernetes_version: String::new(),
         payload,
-        argument: argument.to_owned(),
+        argument,
         config_path: None,
         limit: None,
         state_dir: PathBuf::from("/nowhere"),

@@ -59,7 +59,8 @@ async fn resetting_the_last_etcd_member_requires_force_and_backs_up_its_data() {
         host.volumes.lock().unwrap().extend(is_own_disk.then(|| ("/var/lib/etcd/", Volume::default())));
         let (outcome, _) = run(&host, &control_plane(), JobKind::Reset).await;
         assert_unchanged(&host, &outcome, "`muster-agent reset --force`");
-        let (outcome, _) = run_with_argument(&host, &control_plane(), JobKind::Reset, "uid 0").await;
+        let (outcome, _) =
+            run_with_argument(&host, &control_plane(), JobKind::Reset, JobArgument::Text("uid 0".into())).await;
         assert!(matches!(&outcome, JobResult::Succeeded(seen) if seen.summary.contains(BACKUPS)), "{outcome:?}");
         assert_eq!((backed_up(&host), host.is_nonempty_dir("/var/lib/etcd")), (vec!["data".to_owned()], false));
         assert!(host.text(&format!("{BACKUPS}/audit.log")).contains("uid 0 forced a reset"));
@@ -70,7 +71,8 @@ async fn resetting_the_last_etcd_member_requires_force_and_backs_up_its_data() {
 async fn forced_reset_is_refused_while_kubeadm_is_running() {
     let host = member(&format!("n2={OWN}"));
     host.running.lock().unwrap().push("kubeadm");
-    let (outcome, _) = run_with_argument(&host, &control_plane(), JobKind::Reset, "uid 0").await;
+    let (outcome, _) =
+        run_with_argument(&host, &control_plane(), JobKind::Reset, JobArgument::Text("uid 0".into())).await;
     assert_unchanged(&host, &outcome, "kubeadm is still running");
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{LazyLock, Mutex, MutexGuard};
 
+use muster_cluster::JobArgument;
 use muster_cluster::restore::SnapshotInfo;
 use zeroize::Zeroizing;
 
@@ -68,7 +69,7 @@ pub(super) fn mk_job(kind: JobKind, id: u64) -> Job {
         node_name: "n2".to_owned(),
         kubernetes_version: String::new(),
         payload: Payload { config_path: Some(files[0].path.clone()), files, ..Payload::default() },
-        argument: serde_json::to_string(&target).unwrap(),
+        argument: JobArgument::Restore(target),
         config_path: None,
         limit: None,
         state_dir: PathBuf::from("/nowhere"),

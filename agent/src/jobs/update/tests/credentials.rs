@@ -34,7 +34,7 @@ fn mk_control_plane() -> (Arc<Scripted>, String) {
 }
 
 async fn run(host: &Arc<Scripted>, kind: JobKind) -> Result<(), Failure> {
-    let settings = serde_json::to_string(&RenewalSettings::default()).unwrap();
+    let settings = JobArgument::Renewal(RenewalSettings::default());
     execute_argument(&Kubeadm::new(host.clone()), kind, settings, Payload::default()).await
 }
 

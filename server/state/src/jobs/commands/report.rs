@@ -98,7 +98,7 @@ impl Report {
             }
             (_, JobOutcome::Running { .. }) => {}
             (JobInput::Maintenance(_), _) => state.record_maintenance_result(&job),
-            (JobInput::Task(task), outcome) => task::apply(state, &job, task, &outcome),
+            (JobInput::Task(_), outcome) => task::apply(state, &job, &outcome),
             (JobInput::Order(_), _) => {
                 emit_job_finished(state, &job);
                 if job.kind == JobKind::RenewCertificates {

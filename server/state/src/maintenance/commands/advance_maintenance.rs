@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 
 use muster_cluster::{
-    job::UndrainedReboot,
+    job::{JobArgument, UndrainedReboot},
     maintenance::{
         drain::{Drain, DrainedNode},
         gates::NodeCheck,
@@ -205,7 +205,7 @@ fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKin
     let now_ms = state.now_ms;
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster_id), state.nodes.get(id)) else { return };
     let mut argument =
-        target(state, cluster, node, kind).map(|it| serde_json::json!(it).to_string()).unwrap_or_default();
+        target(state, cluster, node, kind).map(|it| JobArgument::Update(Box::new(it))).unwrap_or_default();
     let rollout = state.clusters.get_mut(cluster_id).and_then(|cluster| cluster.maintenance.running_mut());
     rollout.into_iter().filter(|_| kind == JobKind::UpdateControlPlane).for_each(|it| it.key_clearance = None);
     let Some(node) = state.nodes.get_mut(id) else { return };
@@ -214,7 +214,8 @@ fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKin
         turn.enter(Step::Working, now_ms);
         // A reopened job keeps the same boot ID, so the machine reboots only once.
         if kind == JobKind::Reboot {
-            argument = turn.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
+            let boot_id = turn.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
+            argument = JobArgument::Reboot { boot_id, undrained: None };
             node.maintenance.rebooted_ms = now_ms;
         }
     }
@@ -231,7 +232,7 @@ fn reboot_undrained(state: &mut State, id: &NodeId) {
     own.turn = Some(Turn { now: true, stays, boot_id, ..Turn::new(Purpose::Reboot, Step::Working, state.now_ms) });
     own.rebooted_ms = state.now_ms;
     let mode = if is_forced { UndrainedReboot::Force } else { UndrainedReboot::KeepQuorum };
-    let input = JobInput::Maintenance(format!("{}/{mode}", node.boot_id));
+    let input = JobInput::Maintenance(JobArgument::Reboot { boot_id: node.boot_id.clone(), undrained: Some(mode) });
     state.add_job(id, JobKind::Reboot, |job| Job { input, ..job });
     state.node_event(true, Reason::MaintenanceStarted, msg::rebooting_without_drain(), id);
     state.refresh_if_exclusive(JobKind::Reboot, id);

@@ -1,5 +1,5 @@
 use muster_cluster::{
-    claim,
+    JobArgument, claim,
     maintenance::upgrade::Target,
     release::{Release, VersionNumbers, repository::PackageRepository},
 };
@@ -10,7 +10,7 @@ use crate::{
     jobs::control_plane_lock::why_unable,
     limits,
     message::msg,
-    record::{Job, JobInput, JobKind, Node, Task},
+    record::{Job, JobInput, JobKind, Node},
     state::Context,
 };
 
@@ -61,7 +61,7 @@ impl CheckUpdate {
         let first = state.last_job + 1;
         for (id, target) in jobs {
             state.nodes.get_mut(&id).into_iter().for_each(drop_oldest_check);
-            let input = JobInput::Task(Box::new(Task::CheckUpdate(serde_json::json!(target).to_string())));
+            let input = JobInput::Task(JobArgument::Update(Box::new(target)));
             state.add_job(&id, JobKind::CheckUpdate, |job| Job { input, ..job });
         }
         Ok((first, state.last_job))

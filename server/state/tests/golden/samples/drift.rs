@@ -1,9 +1,10 @@
 //! Samples for drift correction and for tracking a cluster's Kubernetes version.
 
+use muster_cluster::JobArgument;
 use muster_state::{
     CommandEnvelope, JobId, Reply,
     command::{ReconcileMachine, RecordClusterVersion, RecordDriftCheck},
-    record::{Job, JobInput, JobKind, JobState, Task},
+    record::{Job, JobInput, JobKind, JobState},
 };
 
 use super::plain;
@@ -49,5 +50,5 @@ pub(super) fn add_to(world: &mut World) {
         kind: JobKind::ReconcileControlPlane,
         ..node.steps[0].clone()
     };
-    node.jobs.push(Job { state: JobState::Done, input: JobInput::Task(Box::new(Task::ReconcileMachine)), ..job });
+    node.jobs.push(Job { state: JobState::Done, input: JobInput::Task(JobArgument::None), ..job });
 }

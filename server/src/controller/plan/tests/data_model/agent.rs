@@ -1,9 +1,9 @@
 //! The agents. Each reports its machine, and does a job within one tick.
 
-use muster_cluster::{configuration::NodeConfiguration, maintenance::upgrade::Target};
+use muster_cluster::{JobArgument, configuration::NodeConfiguration};
 use muster_state::{
     command::{ApproveNode, RecordSnapshot},
-    record::{Attachment, Generation, Job, JobInput, SnapshotContent, Task},
+    record::{Attachment, Generation, Job, JobInput, SnapshotContent},
     testing::{failed, mk_enrol, mk_hello},
 };
 
@@ -97,7 +97,7 @@ impl Model {
     fn execute(&mut self, at: usize, job: &Job) -> Result<(), String> {
         match (&job.input, job.task()) {
             (JobInput::Maintenance(argument), _) => return self.update(at, job.kind, argument),
-            (_, Some(Task::TakeSnapshot(snapshot))) => {
+            (_, Some(JobArgument::Snapshot(snapshot))) => {
                 self.snapshots.insert(snapshot.id.clone(), (self.data.clone(), self.machines[at].clone()));
                 let content = SnapshotContent {
                     bytes: 100,
@@ -118,8 +118,8 @@ impl Model {
         Ok(())
     }
 
-    fn update(&mut self, at: usize, kind: JobKind, argument: &str) -> Result<(), String> {
-        let target: Target = serde_json::from_str(argument).unwrap_or_default();
+    fn update(&mut self, at: usize, kind: JobKind, argument: &JobArgument) -> Result<(), String> {
+        let target = argument.update_target().cloned().unwrap_or_default();
         let Some(generation) = self.cluster().configuration.generation(target.generation) else { return Ok(()) };
         let (content, applied) = self.delivered(at, generation);
         let machine = &mut self.machines[at];

@@ -12,7 +12,7 @@ use muster_agent::jobs::{Job, JobEvent, JobReporter};
 use muster_agent::report::Report;
 use muster_agent::session::journal::Journal;
 use muster_agent::session::phase::{Action, Decider, Input};
-use muster_cluster::job::RESUME_CONFIG;
+use muster_cluster::job::{JobArgument, RESUME_CONFIG};
 use muster_state::command::IssueKubeletCertificate;
 use muster_state::{Digest, NodeId};
 use tokio::sync::mpsc;
@@ -172,7 +172,7 @@ impl Agent {
             node_name: "node".to_owned(),
             kubernetes_version: "v1.34.3".to_owned(),
             payload: std::mem::take(payload),
-            argument: String::new(),
+            argument: JobArgument::None,
             config_path: None,
             limit: None,
             state_dir: "/nowhere".into(),

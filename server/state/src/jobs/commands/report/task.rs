@@ -1,46 +1,42 @@
+use muster_cluster::JobArgument;
+
 use super::{JobOutcome, emit_job_finished};
 use crate::{
     ClusterId, State,
     message::msg,
-    record::{Job, JobInput, JobState, Node, Task},
+    record::{Job, JobInput, JobKind, JobState, Node},
     state::Change,
 };
 
 /// Updates the state after a task (a job planned by the leader) has ended.
-pub(super) fn apply(state: &mut State, job: &Job, task: &Task, outcome: &JobOutcome) {
+pub(super) fn apply(state: &mut State, job: &Job, outcome: &JobOutcome) {
     let Some(cluster) = state.nodes.get(&job.node).and_then(Node::placement).map(|it| it.cluster.clone()) else {
         return;
     };
-    match (task, outcome) {
-        // The plan shows the result, so it needs no event.
-        (Task::CheckUpdate(_), _) => {
-            if let Some(job) = state.nodes.get_mut(&job.node).and_then(|node| node.job_mut(&job.id)) {
-                job.input = JobInput::Task(Box::new(Task::CheckUpdate(String::new())));
-            }
-        }
-        (Task::Install(argument), _) => {
-            if let Some(job) = state.nodes.get_mut(&job.node).and_then(|node| node.job_mut(&job.id)) {
-                job.input = JobInput::Task(Box::new(Task::Install(String::new())));
-            }
-            state.record_install_result(job, argument);
+    if (job.kind == JobKind::CheckUpdate || job.kind.is_install())
+        && let Some(stored) = state.nodes.get_mut(&job.node).and_then(|node| node.job_mut(&job.id))
+    {
+        stored.input = JobInput::Task(JobArgument::None);
+    }
+    match (job.argument(), outcome) {
+        // The plan, or the user who applied the cluster file, sees the result, so it needs no event.
+        _ if matches!(job.kind, JobKind::CheckUpdate | JobKind::CheckVirtualIp) => {}
+        _ if job.kind.is_install() => {
+            state.record_install_result(job);
             // A failing job is retried without limit.
             if job.state == JobState::Done || job.failures == 1 {
                 emit_job_finished(state, job);
             }
         }
-        (Task::Restore(_), _) => {
+        (JobArgument::Restore(_), _) => {
             emit_job_finished(state, job);
             state.record_restore_job(&cluster, job);
         }
-        // The user who applied the cluster file sees the result.
-        (Task::CheckVirtualIp(_), _) => {}
-        (Task::TakeSnapshot(snapshot), _) => end_snapshot(state, &cluster, job, &snapshot.id),
-        (Task::ReconcileMachine, JobOutcome::Succeeded { summary, .. }) => {
-            state.record_machine_check(&cluster, job, summary)
+        (JobArgument::Snapshot(snapshot), _) => end_snapshot(state, &cluster, job, &snapshot.id),
+        (_, JobOutcome::Succeeded { summary, .. }) if job.kind == JobKind::ReconcileControlPlane => {
+            state.record_machine_check(&cluster, job, summary);
         }
-        (Task::ReconcileMachine, JobOutcome::Running { .. } | JobOutcome::Failed { .. }) => {
-            emit_job_finished(state, job)
-        }
+        _ => emit_job_finished(state, job),
     }
 }
 
