@@ -6,6 +6,7 @@
 mod artifact;
 mod certificate_renewal;
 pub(crate) mod configuration;
+pub(crate) mod deadline;
 pub(crate) mod etcd_backup;
 pub(crate) mod join;
 pub mod kubeadm;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_cluster::Cause;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -85,6 +86,8 @@ pub enum JobEvent {
 pub struct JobReporter {
     key: Key,
     started_at: Instant,
+    /// The phase that the job last reported. Empty before the first one.
+    phase: watch::Sender<String>,
     events: mpsc::Sender<JobEvent>,
     upload: Option<Arc<Upload>>,
     signer: Option<Arc<dyn KubeletSigner>>,
@@ -94,7 +97,8 @@ pub struct JobReporter {
 impl JobReporter {
     /// Creates the reporter for the job `key` and starts measuring the job's elapsed time.
     pub fn new(key: Key, events: mpsc::Sender<JobEvent>) -> Self {
-        Self { key, started_at: Instant::now(), events, upload: None, signer: None, file_source: None }
+        let (phase, _) = watch::channel(String::new());
+        Self { key, started_at: Instant::now(), phase, events, upload: None, signer: None, file_source: None }
     }
 
     /// Adds the server connection for a job that uploads or downloads an etcd snapshot.
@@ -132,6 +136,9 @@ impl JobReporter {
 
     /// Reports progress. It is dropped if the queue is full; the next report supersedes it.
     pub fn progress(&self, progress: Progress) {
+        if let Progress::Phase(phase) = &progress {
+            self.phase.send_replace(phase.clone());
+        }
         drop(self.events.try_send(JobEvent::Progress(self.key.clone(), progress, self.elapsed_ms())));
     }
 

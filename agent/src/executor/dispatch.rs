@@ -1,6 +1,7 @@
 //! Passes each job on a real machine to its feature, and cleans up after an earlier run of the agent.
 
 use crate::instruction::JobKind;
+use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::{Kubeadm, kubelet_certificate};
 use crate::jobs::virtual_ip::{self, preflight};
 use crate::jobs::{Job, JobReporter, etcd_backup, os_install, reboot, update};
@@ -14,7 +15,8 @@ impl Kubeadm {
         if kind.begins_join() || kind == JobKind::Restore {
             virtual_ip::allow(host);
         }
-        let outcome = Box::pin(self.dispatch(job, reporter)).await;
+        let (deadline, stop) = (Deadline::of(&job, reporter), job.stop.clone());
+        let outcome = deadline.enforce(&stop, Box::pin(self.dispatch(job, reporter))).await;
         // A snapshot runs beside other jobs. A reboot job is stopped when the machine shuts down.
         let is_concurrent = kind.is_read_only() || kind == JobKind::TakeSnapshot;
         if !(is_concurrent || (kind == JobKind::Reboot && outcome == JobResult::Stopped)) {

@@ -15,7 +15,6 @@ use std::fs::File;
 use std::io::{self, Seek as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
-use std::time::Duration;
 
 use muster_cluster::Cause;
 use muster_cluster::etcd::DataIdentity;
@@ -23,13 +22,13 @@ use muster_cluster::restore::{SnapshotInfo, SnapshotJob};
 use muster_trust::snapshot::Preamble;
 use serde_json::json;
 use tokio::io::AsyncReadExt as _;
-use tokio::time::timeout;
 
 use crate::clients::upload::SnapshotMetadata;
 use crate::clients::{ClusterHost, api, etcd};
 use crate::host::static_pods::{API, ETCD};
 use crate::host::{Host, clock};
 use crate::jobs::configuration::manifest;
+use crate::jobs::deadline::Deadline;
 use crate::jobs::{Job, JobReporter};
 use crate::report::{Failure, JobResult, Observations};
 use files::Files;
@@ -47,15 +46,12 @@ pub(crate) enum Source<'a> {
 
 /// Takes and uploads a snapshot of the etcd on `source`.
 pub(crate) async fn take(source: Source<'_>, job: &Job, reporter: &JobReporter) -> JobResult {
-    let limit = job.limit.unwrap_or(Duration::from_millis(job.kind.limit_ms()));
-    let work = Box::pin(timeout(limit, copy_and_send(source, job, reporter)));
+    let work = Box::pin(async { copy_and_send(source, job, reporter).await.map_err(JobResult::Failed) });
+    let work = Deadline::of(job, reporter).interrupt("copying and uploading the etcd snapshot", work);
     match job.stop.run_until_cancelled(work).await {
         None => JobResult::Stopped,
-        Some(Ok(Ok(()))) => JobResult::Succeeded(Observations::default()),
-        Some(Ok(Err(failure))) => JobResult::Failed(failure),
-        Some(Err(_)) => {
-            JobResult::Failed(Failure::untouched(Cause::TimedOut, "the etcd snapshot was not uploaded in time"))
-        }
+        Some(Ok(())) => JobResult::Succeeded(Observations::default()),
+        Some(Err(outcome)) => outcome,
     }
 }
 

@@ -31,6 +31,7 @@ use zeroize::Zeroizing;
 use crate::facts::disks;
 use crate::host::{Call, Exit, Host, Output};
 use crate::identity::{Keyring, is_ephemeral};
+use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::{Job, JobReporter, artifact, failed};
 use crate::report::{JobResult, Observations, Progress};
@@ -125,6 +126,7 @@ impl<'a> Installer<'a> {
         };
         let (installation, is_written) = self.prepare(job, reporter).await?;
         if !is_written {
+            Deadline::of(job, reporter).check_before("writing to the disk")?;
             let written = Box::pin(self.write(&installation, job, reporter, &on_step)).await;
             if written.is_err() {
                 // The next run repeats this, and reports its error.
@@ -149,7 +151,8 @@ impl<'a> Installer<'a> {
         // Report a wrong selector before the download.
         select(0)?;
         let path = self.scratch("disk.raw.zst");
-        Box::pin(artifact::download(self.host, &input.image, &path, &job.stop, reporter)).await?;
+        let download = Box::pin(artifact::download(self.host, &input.image, &path, &job.stop, reporter));
+        Deadline::of(job, reporter).interrupt("downloading the OS image", download).await?;
         let image = Image::open(self, path).await?;
         let target = Target::claim(self, select(image.size)?)?;
         // The device name may have passed to another disk before the claim.

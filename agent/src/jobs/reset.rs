@@ -12,6 +12,7 @@ use std::time::Duration;
 use muster_cluster::Cause;
 
 use crate::host::commands;
+use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::call::{self, CallOutcome};
 use crate::jobs::kubeadm::membership::ETCD_DIR;
 use crate::jobs::kubeadm::runtime::listening_sockets;
@@ -135,6 +136,9 @@ impl Kubeadm {
             return outcome;
         }
         let _files = self.drift.files.lock().await;
+        if let Err(outcome) = Deadline::of(job, reporter).check_before("resetting the machine") {
+            return outcome;
+        }
         // The runtime needs the plugin's configuration to remove the Pods, so the reset comes first.
         let reset = Box::pin(self.reset_on_demand(job, reporter)).await;
         let JobResult::Succeeded(mut seen) = reset else { return reset };

@@ -56,6 +56,7 @@ use crate::instruction::JobKind;
 use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::transaction::Transaction;
 use crate::jobs::configuration::{self, BASELINE, Scope, render};
+use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::call::{self, CallOutcome, run};
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS};
 use crate::jobs::kubeadm::{Kubeadm, Scrubber, logs};
@@ -233,7 +234,9 @@ impl Upgrade<'_> {
             JobKind::UpdateControlPlane => Box::pin(self.upgrade_control_plane()).await,
             _ => Box::pin(self.upgrade_kubelet()).await,
         };
-        if outcome != Err(JobResult::Stopped) {
+        // A stopped job resumes, unless its timeout cancelled it.
+        let has_timed_out = self.job.kind == JobKind::PrepareUpdate && self.deadline().has_passed();
+        if outcome != Err(JobResult::Stopped) || has_timed_out {
             self.clean_up(outcome.is_ok());
         }
         outcome
@@ -307,6 +310,10 @@ impl Upgrade<'_> {
             return Err(failed(Cause::PreflightFailed, message));
         }
         self.check_processes_visible(&PODS)
+    }
+
+    fn deadline(&self) -> Deadline<'_> {
+        Deadline::of(self.job, self.reporter)
     }
 
     fn phase(&self, word: &str) {

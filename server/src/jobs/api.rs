@@ -53,16 +53,24 @@ pub(crate) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
 
 /// Renders the job's current state, or only its id if the job has been pruned.
 fn view(server: &Server, id: &JobId) -> Response<Job> {
-    let found = server.store.read(|state| state.job(id).map(|job| super::wire::render(state, job)));
+    let now_ms = server.store.now_ms();
+    let found = server.store.read(|state| state.job(id).map(|job| super::wire::render(state, job, now_ms)));
     Response::new(found.unwrap_or_else(|| Job { id: id.to_string(), ..Job::default() }))
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
     let (scope, list_request) = (scope(server, &request)?, read_request(request)?);
-    server.store.read(|state| matching_jobs(state, &list_request, &scope)).map(Response::new).map_err(operation_status)
+    let now_ms = server.store.now_ms();
+    let jobs = server.store.read(|state| matching_jobs(state, &list_request, &scope, now_ms));
+    jobs.map(Response::new).map_err(operation_status)
 }
 
-fn matching_jobs(state: &State, list_request: &ListJobsRequest, scope: &UserScope) -> Result<JobList, OperationError> {
+fn matching_jobs(
+    state: &State,
+    list_request: &ListJobsRequest,
+    scope: &UserScope,
+    now_ms: u64,
+) -> Result<JobList, OperationError> {
     let nodes: Vec<&Node> = match (list_request.node.as_str(), list_request.cluster.as_str()) {
         ("", "") => state.nodes.values().filter(|node| scope.includes_node(state, node)).collect(),
         ("", cluster) => state.nodes_of(&resolve::cluster(state, "cluster", cluster)?.id).collect(),
@@ -77,7 +85,7 @@ fn matching_jobs(state: &State, list_request: &ListJobsRequest, scope: &UserScop
     }
     let key = |job: &&record::Job| format!("{:020}/{}", job.created_ms, job.id);
     let (items, next_page_token) =
-        page(jobs, (size, &list_request.page_token), key, |job| Some(super::wire::render(state, job)));
+        page(jobs, (size, &list_request.page_token), key, |job| Some(super::wire::render(state, job, now_ms)));
     Ok(JobList { items, next_page_token })
 }
 

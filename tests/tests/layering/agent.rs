@@ -12,8 +12,9 @@ const LAYERS: [&str; 7] = [
     // Plain types, the machine's identity and its settings.
     "url preflight instruction report identity device_key facts settings",
     "clients",
-    "jobs jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::configuration jobs::preflight jobs::reset \
-     jobs::join jobs::update jobs::certificate_renewal jobs::etcd_backup jobs::restore jobs::os_install",
+    "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::configuration \
+     jobs::preflight jobs::reset jobs::join jobs::update jobs::certificate_renewal jobs::etcd_backup jobs::restore \
+     jobs::os_install",
     "executor",
     "session",
     "cli",

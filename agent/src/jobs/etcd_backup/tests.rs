@@ -1,12 +1,14 @@
 //! Tests of taking snapshots from a real etcd, and of unpacking them.
 
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use futures_util::stream;
 use muster_cluster::restore::{CLUSTER_CONFIGURATION, DATABASE, FILES, INFO};
 use muster_dial::ReservedPort;
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
+use tokio::time::timeout;
 use zeroize::Zeroizing;
 
 use super::*;

@@ -245,16 +245,18 @@ impl Upgrade<'_> {
     /// Downloads `file` to `path`. The file appears at `path` only after its digest has been
     /// verified.
     pub(super) async fn download(&self, file: &NamedFile, path: &str) -> Result<(), JobResult> {
-        if file.url == FROM_SERVERS {
-            return Box::pin(artifact::download(self.host, file, path, &self.job.stop, self.reporter)).await;
-        }
         if self.has_digest(path, file).await {
             return Ok(());
+        }
+        let activity = format!("downloading {}", file.name);
+        if file.url == FROM_SERVERS {
+            let download = Box::pin(artifact::download(self.host, file, path, &self.job.stop, self.reporter));
+            return self.deadline().interrupt(&activity, download).await;
         }
         // `PARTIAL` may be a link to a file that was installed from it.
         [path, PARTIAL].into_iter().try_for_each(|path| self.host.remove(path)).map_err(write_failure(STAGE))?;
         self.reporter.line(format!("[fetch] {}", file.name));
-        let result = self.download_and_verify(file, PARTIAL).await;
+        let result = self.deadline().interrupt(&activity, Box::pin(self.download_and_verify(file, PARTIAL))).await;
         let result = result.and_then(|()| self.host.copy(PARTIAL, path, EntryKind::File).map_err(write_failure(path)));
         result.and(self.host.remove(PARTIAL).map_err(write_failure(PARTIAL)))
     }
@@ -289,6 +291,9 @@ impl Upgrade<'_> {
 
     /// Installs binaries staged by [`Self::stage_binaries`].
     pub(super) async fn install(&self, programs: &[Program]) -> Result<(), JobResult> {
+        if !programs.is_empty() {
+            self.deadline().check_before("installing the binaries")?;
+        }
         self.install_packages(programs).await?;
         for program in programs {
             // With packages, this happens if another binary shadows the packaged one in `PATH`.

@@ -67,6 +67,7 @@ impl Upgrade<'_> {
             Box::pin(self.apply(change)).await?;
         } else {
             self.await_other_members().await?;
+            self.deadline().check_before("running `kubeadm upgrade`")?;
             self.keep_previous(&PODS.map(|pod| pod.manifest()))?;
         }
         self.await_mirror_pods().await?;

@@ -139,7 +139,9 @@ impl Upgrade<'_> {
             }
             self.host.pull_image(socket, image).await
         };
-        self.job.stop.run_until_cancelled(pull).await.ok_or(JobResult::Stopped)?.map_err(|error| {
+        let pull = Box::pin(async { self.job.stop.run_until_cancelled(pull).await.ok_or(JobResult::Stopped) });
+        let activity = format!("pulling {image}");
+        self.deadline().interrupt(&activity, pull).await?.map_err(|error| {
             let why = self.scrubber.foreign_line(&error.to_string());
             failed(Cause::ImagePull, format!("{image} can't be pulled; put it into the registry or an archive: {why}"))
         })

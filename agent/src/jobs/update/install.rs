@@ -122,6 +122,7 @@ impl Upgrade<'_> {
         Box::pin(self.stage_archives()).await?;
         Box::pin(self.check_sandbox_image(&change)).await?;
 
+        self.deadline().check_before("installing the node software")?;
         self.phase("install");
         Box::pin(self.configure_kernel(matches!(runtime, Runtime::Managed(_)))).await?;
         self.make_directories().await?;

@@ -107,13 +107,17 @@ impl Upgrade<'_> {
         let runtime = Box::pin(self.stage_runtime(&api::text(&maps.cluster["imageRepository"]))).await?;
         Box::pin(self.install_runtime(&runtime)).await?;
         self.install(&staged).await?;
+        if !is_installed {
+            self.deadline().check_before("replacing the kubelet")?;
+        }
         let mut leases = Vec::new();
         if !is_installed || self.await_node(false, REPORT_LIMIT).await.is_err() {
             Box::pin(self.write_kubelet_settings()).await?;
             leases = Box::pin(self.replace_kubelet(is_installed)).await?.leases;
         }
         self.phase("wait");
-        if let Err(ended) = self.releasing(leases, Box::pin(self.watch_kubelet(self.await_start()))).await {
+        let started = self.deadline().interrupt_wait("the new kubelet", Box::pin(self.await_start()));
+        if let Err(ended) = self.releasing(leases, Box::pin(self.watch_kubelet(started))).await {
             if ended == JobResult::Stopped || self.read_checkpoint(PODS_TERMINATED).is_none() {
                 return Err(ended);
             }

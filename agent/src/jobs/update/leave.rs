@@ -31,6 +31,7 @@ impl Upgrade<'_> {
         let _files = self.kubeadm.drift.files.lock().await;
         take_over(self.host).await;
         self.check_processes_visible(&PODS)?;
+        self.deadline().check_before("stopping the control plane")?;
         self.phase("hand-over");
         virtual_ip::release(self.host, self.reporter).await;
         if STOPPED_PODS.iter().any(|pod| self.host.exists(&pod.manifest()) || pod.process(self.host).is_some()) {

@@ -10,6 +10,7 @@ use zeroize::Zeroizing;
 use crate::host::static_pods::Pod;
 use crate::host::{Host, commands};
 use crate::jobs::configuration::transaction::Transaction;
+use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::call::{self, CallOutcome};
 use crate::jobs::kubeadm::certificates::{self, API_SERVER, CA, LEAVES, Leaf, PKI};
 use crate::jobs::kubeadm::{Kubeadm, Scrubber};
@@ -54,6 +55,7 @@ impl Kubeadm {
         let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
         for leaf in leaves {
             let path = leaf.path();
+            Deadline::of(job, reporter).check_before(&format!("renewing {path}"))?;
             let old = Zeroizing::new(host.read(&path).unwrap_or_default());
             let arguments = ["certs", "renew", &leaf.kubeadm_name(), "--config", CONFIG].map(str::to_owned).to_vec();
             match call::kubeadm(host, arguments, LIMIT, &job.stop, &scrubber, reporter).await {

@@ -272,6 +272,9 @@ impl Upgrade<'_> {
         }
         let has_changes = change.has_packages || change.config.is_some() || !change.copies.is_empty();
         if has_changes || self.read_checkpoint(CHANGING).is_some() {
+            if self.read_checkpoint(CHANGING).is_none() {
+                self.deadline().check_before("changing the container runtime")?;
+            }
             self.save_previous_runtime()?;
             match Box::pin(self.change_runtime(change)).await {
                 Err(failure @ JobResult::Failed(_)) if self.host.exists(&previous("containerd")) => {

@@ -11,6 +11,7 @@ mod repairs;
 mod rollbacks;
 mod scripted;
 mod stock_machine;
+mod timeouts;
 
 use std::sync::{Arc, Mutex};
 

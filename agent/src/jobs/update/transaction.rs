@@ -8,6 +8,7 @@
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
 
+use muster_cluster::Cause;
 use muster_cluster::configuration::APPLIED_PATH;
 
 use super::change::Change;
@@ -103,6 +104,7 @@ impl Upgrade<'_> {
             self.await_other_members().await?;
         }
         let has_old_member = change.files.contains_key(&ETCD.manifest()) && self.has_other_member_on_same_minor().await;
+        self.deadline().check_before("replacing the files")?;
         let mut transaction = self.begin(&change)?;
         if change.pods.is_empty() && !change.restarts_kubelet {
             let written = self.write_or_restore(&mut transaction, &change);
@@ -197,9 +199,16 @@ impl Upgrade<'_> {
         proof: RollbackProof,
     ) -> Result<(), JobResult> {
         self.phase("wait");
-        let mut outcome = self.await_scope(transaction.scope, restarted).await;
+        let healthy = Box::pin(self.await_scope(transaction.scope, restarted));
+        let mut outcome = match self.deadline().interrupt_wait("the restarted components", healthy).await {
+            Err(JobResult::Failed(failure)) if failure.cause == Cause::TimedOut => {
+                Err(Box::pin(self.with_log_excerpts(JobResult::Failed(failure))).await)
+            }
+            outcome => outcome,
+        };
         if outcome.is_ok() && self.target.probe {
-            outcome = Box::pin(self.watch_kubelet(self.await_new_pod())).await;
+            let probe = self.deadline().interrupt_wait("a new Pod", Box::pin(self.await_new_pod()));
+            outcome = Box::pin(self.watch_kubelet(probe)).await;
         }
         match outcome {
             Ok(()) => self.commit(),

@@ -175,7 +175,7 @@ impl Upgrade<'_> {
             return Ok(());
         }
         match self.pull(SOCKET, &image).await {
-            Err(JobResult::Failed(failure)) => {
+            Err(JobResult::Failed(failure)) if failure.cause != Cause::TimedOut => {
                 self.reporter.line(format!("[runtime] {}", failure.message));
                 let own = self.sandbox_image(&self.target.image_repository).await?;
                 let message = format!(

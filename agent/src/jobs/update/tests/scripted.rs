@@ -106,6 +106,8 @@ pub(super) struct World {
     pub(super) has_proxy: bool,
     /// A command-line substring that makes commands fail, and the error line they print.
     pub(super) refusal: Option<(&'static str, &'static str)>,
+    /// A substring of an argument that makes commands slow, and the time that each of them takes.
+    pub(super) slow: Option<(&'static str, Duration)>,
     pub(super) silent_members: Vec<String>,
     /// Whether linearizable reads from etcd fail although the local member runs.
     pub(super) lacks_quorum: bool,
@@ -553,6 +555,13 @@ impl Host for Scripted {
                 self.world().download_bytes += 16 << 20;
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
+        }
+        let slow = self.world().slow;
+        if let Some((part, duration)) = slow
+            && call.arguments.iter().any(|word| word.contains(part))
+            && call.stop.run_until_cancelled(tokio::time::sleep(duration)).await.is_none()
+        {
+            return Ok(Output { exit: Exit::Stopped, stdout: Vec::new(), lines: Vec::new() });
         }
         let mut world = self.alive()?;
         let words: Vec<&str> = call.arguments.iter().map(String::as_str).collect();
