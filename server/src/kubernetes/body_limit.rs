@@ -8,6 +8,8 @@ use std::{
 
 use http::{Request, Response};
 use http_body::{Body, Frame, SizeHint};
+use k8s_openapi::api::core::v1::{ContainerStatus, EphemeralContainer, Pod, Volume};
+use serde_json::Value;
 use tower::BoxError;
 
 const MIB: usize = 1024 * 1024;
@@ -20,6 +22,36 @@ pub(super) const OBJECT_BYTES_MAX: usize = 4 * MIB;
 /// The maximum estimated memory of a response or a watched object once it is parsed. JSON with tiny
 /// objects takes 100 times its size, and the largest healthy list page about 12 times.
 const PARSED_BYTES_MAX: usize = 256 * MIB;
+/// The memory that `serde_json::Value` allocates for an object. Few of k8s-openapi's structs are larger.
+const MAP_BYTES: usize = 640;
+/// The memory that `serde_json::Value` allocates for each further field or element.
+const ENTRY_BYTES: usize = 64;
+
+/// Checks whether a response stays within the memory limit when it is converted to k8s-openapi's
+/// types, in which the 2 bytes of an empty Pod or Volume take kilobytes.
+pub(super) fn fits_when_typed(response: &Value) -> bool {
+    typed_bytes("", response) <= PARSED_BYTES_MAX
+}
+
+/// Estimates the peak memory of the value of `field` during its conversion. `field` is empty for an
+/// array's element.
+fn typed_bytes(field: &str, value: &Value) -> usize {
+    let element_bytes = match field {
+        "items" => size_of::<Pod>(),
+        "volumes" => size_of::<Volume>(),
+        "containers" | "initContainers" | "ephemeralContainers" => size_of::<EphemeralContainer>(),
+        "containerStatuses" | "initContainerStatuses" | "ephemeralContainerStatuses" => size_of::<ContainerStatus>(),
+        _ => ENTRY_BYTES,
+    };
+    match value {
+        Value::Array(elements) => elements.iter().map(|it| element_bytes + typed_bytes("", it)).sum(),
+        Value::Object(fields) if field.is_empty() || !fields.is_empty() => {
+            let of_values: usize = fields.iter().map(|(name, it)| typed_bytes(name, it)).sum();
+            MAP_BYTES + ENTRY_BYTES * fields.len().saturating_sub(1) + of_values
+        }
+        _ => 0,
+    }
+}
 
 /// The error returned when an API server response exceeds the size limit.
 #[derive(Debug, thiserror::Error)]
@@ -51,12 +83,12 @@ pub(super) struct Bounded<B> {
     left: usize,
     /// The estimated memory of what has been read, once it is parsed.
     parsed_bytes: usize,
-    previous: u8,
+    previous: [u8; 2],
 }
 
 impl<B> Bounded<B> {
     fn new(body: B, is_watch: bool) -> Self {
-        Self { body, is_watch, left: Self::bytes_max(is_watch), parsed_bytes: 0, previous: 0 }
+        Self { body, is_watch, left: Self::bytes_max(is_watch), parsed_bytes: 0, previous: [0; 2] }
     }
 
     fn bytes_max(is_watch: bool) -> usize {
@@ -73,13 +105,15 @@ impl<B> Bounded<B> {
             }
             self.left = self.left.checked_sub(1)?;
             // These are the allocations of `serde_json::Value`. Punctuation in strings only adds to the estimate.
-            self.parsed_bytes += match (std::mem::replace(&mut self.previous, byte), byte) {
-                (b'{', b'}') => 0,
-                (b'{', _) => 640,
-                (b'[', _) => 128,
-                (b',', _) => 64,
+            self.parsed_bytes += match (self.previous, byte) {
+                // Only an empty field is free. An empty element of an array becomes a whole struct.
+                ([b':', b'{'], b'}') => 0,
+                ([_, b'{'], _) => MAP_BYTES,
+                ([_, b'['], _) => 2 * ENTRY_BYTES,
+                ([_, b','], _) => ENTRY_BYTES,
                 _ => 0,
             };
+            self.previous = [self.previous[1], byte];
             if self.parsed_bytes > PARSED_BYTES_MAX {
                 return None;
             }
@@ -129,7 +163,19 @@ where
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    #[test]
+    fn empty_objects_count_as_the_structs_that_they_become() {
+        let passes = |text: String| Bounded::new((), false).count(text.as_bytes()).is_some();
+        assert!(passes(r#""f:a":{},"#.repeat(400_000)) && !passes("{},".repeat(400_000)));
+        let pod = |count: usize| json!({ "spec": { "volumes": vec![json!({}); count] } });
+        let too_many = PARSED_BYTES_MAX / size_of::<Volume>();
+        assert!(fits_when_typed(&pod(1000)) && !fits_when_typed(&pod(too_many)));
+        assert!(!fits_when_typed(&json!({ "items": vec![pod(too_many / 100); 100] })));
+    }
 
     #[test]
     fn short_response_with_many_tiny_objects_is_refused() {

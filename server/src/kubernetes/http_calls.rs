@@ -10,7 +10,7 @@ use muster_state::record::LinkCondition;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::error::LinkError;
+use super::{body_limit::fits_when_typed, error::LinkError};
 
 /// The default timeout for one request.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -108,7 +108,8 @@ pub(super) async fn readiness(client: &Client) -> Result<Readiness, LinkError> {
     Ok(Readiness::NotReady(if failed.is_empty() { response.status().to_string() } else { failed.join(", ") }))
 }
 
-/// An HTTP status code and a JSON body. The body is null if it cannot be parsed.
+/// An HTTP status code and a JSON body. The body is null if it cannot be parsed within the memory
+/// limit.
 #[derive(Debug)]
 pub(crate) struct JsonResponse {
     pub(crate) code: u16,
@@ -117,7 +118,8 @@ pub(crate) struct JsonResponse {
 
 impl From<Response<Vec<u8>>> for JsonResponse {
     fn from(response: Response<Vec<u8>>) -> Self {
-        Self { code: response.status().as_u16(), body: serde_json::from_slice(response.body()).unwrap_or_default() }
+        let body = serde_json::from_slice::<Value>(response.body()).ok().filter(fits_when_typed);
+        Self { code: response.status().as_u16(), body: body.unwrap_or_default() }
     }
 }
 
