@@ -4,9 +4,15 @@ use std::{future::Future, time::Duration};
 
 use http::{Method, Request, Response};
 use http_body_util::BodyExt as _;
-use kube::Client;
+use jiff::Timestamp;
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
+use kube::{
+    Client,
+    core::{ListMeta, ObjectMeta},
+};
 use muster_cluster::claim::{clip_to, word};
 use muster_state::record::LinkCondition;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
@@ -150,8 +156,25 @@ pub(crate) async fn send(client: &Client, method: Method, path: &str, body: &Val
     Ok(sent.await?.into())
 }
 
+/// Converts an object to one of k8s-openapi's types. Use this function for every conversion: each
+/// further deserializer compiles all the types again.
+pub(crate) fn parse<T: DeserializeOwned>(object: Value) -> Result<T, LinkError> {
+    let [namespace, name] = ["namespace", "name"].map(|field| word(text(&object["metadata"][field])));
+    // Do not propagate the parse error: it may quote the response.
+    serde_json::from_value(object).map_err(|_| {
+        let name = format!("{namespace}/{name}");
+        let message = format!("the API server's object \"{}\" cannot be parsed", name.trim_start_matches('/'));
+        LinkError::down(LinkCondition::Failing, message)
+    })
+}
+
 /// Gets the object at `path`, or `None` if it does not exist. Must not be used for objects that
-/// contain secrets.
+/// contain secrets. The object is boxed, because it would add kilobytes to the caller's future.
+pub(crate) async fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Option<Box<T>>, LinkError> {
+    find_as(client, path, JSON).await?.map(|object| parse::<T>(object).map(Box::new)).transpose()
+}
+
+/// Gets an object like [`get`], as untyped JSON.
 pub(crate) async fn find(client: &Client, path: &str) -> Result<Option<Value>, LinkError> {
     find_as(client, path, JSON).await
 }
@@ -171,24 +194,44 @@ async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Val
 
 /// Lists the objects at `path` in a single request. Returns an empty list if the API server does
 /// not serve the path.
-pub(crate) async fn list(client: &Client, path: &str) -> Result<Vec<Value>, LinkError> {
+pub(crate) async fn list<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, LinkError> {
     list_as(client, path, JSON).await
 }
 
 /// Lists objects like [`list`], using `accept` as the media type.
-pub(crate) async fn list_as(client: &Client, path: &str, accept: &str) -> Result<Vec<Value>, LinkError> {
-    let mut list = find_as(client, path, accept).await?.unwrap_or_default();
-    Ok(if let Some(Value::Array(items)) = list.get_mut("items") { std::mem::take(items) } else { Vec::new() })
+pub(crate) async fn list_as<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    accept: &str,
+) -> Result<Vec<T>, LinkError> {
+    Ok(parse_list(find_as(client, path, accept).await?.unwrap_or_default())?.0)
+}
+
+/// Converts a list to its objects and its metadata. Fails if any object cannot be parsed.
+pub(super) fn parse_list<T: DeserializeOwned>(mut list: Value) -> Result<(Vec<T>, ListMeta), LinkError> {
+    let [objects, metadata] =
+        ["items", "metadata"].map(|field| list.get_mut(field).map(Value::take).unwrap_or_default());
+    let objects = match objects {
+        Value::Array(objects) => objects.into_iter().map(parse::<T>).collect::<Result<Vec<T>, LinkError>>()?,
+        Value::Null => Vec::new(),
+        _ => return Err(LinkError::down(LinkCondition::Failing, "the API server's list cannot be parsed")),
+    };
+    Ok((objects, parse::<Option<ListMeta>>(metadata)?.unwrap_or_default()))
 }
 
 /// Lists the objects at `path` page by page with a consistent read, and passes each one to `visit`.
 /// `path` must have a query string.
-pub(crate) async fn for_each(client: &Client, path: &str, mut visit: impl FnMut(&Value)) -> Result<(), LinkError> {
+pub(crate) async fn for_each<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    mut visit: impl FnMut(&T),
+) -> Result<(), LinkError> {
     let mut next = String::new();
     for _ in 0..PAGES_MAX {
         let page = find(client, &format!("{path}&limit={PAGE_SIZE}{next}")).await?.unwrap_or_default();
-        items(&page["items"]).iter().for_each(&mut visit);
-        match text(&page["metadata"]["continue"]) {
+        let (objects, metadata) = parse_list::<T>(page)?;
+        objects.iter().for_each(&mut visit);
+        match or_empty(&metadata.continue_) {
             "" => return Ok(()),
             token => next = format!("&continue={}", percent_encode(token)),
         }
@@ -206,9 +249,18 @@ pub(crate) fn percent_encode(value: &str) -> String {
 }
 
 /// Lists the EndpointSlices of a Service, from the API server's cache.
-pub(crate) async fn endpoint_slices(client: &Client, namespace: &str, service: &str) -> Result<Vec<Value>, LinkError> {
+pub(crate) async fn endpoint_slices(
+    client: &Client,
+    namespace: &str,
+    service: &str,
+) -> Result<Vec<EndpointSlice>, LinkError> {
     let query = format!("labelSelector=kubernetes.io%2Fservice-name%3D{service}&resourceVersion=0");
     list(client, &format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices?{query}")).await
+}
+
+/// Checks whether an endpoint is ready. The API defines a missing condition as ready.
+pub(crate) fn is_ready_endpoint(endpoint: &Endpoint) -> bool {
+    endpoint.conditions.as_ref().and_then(|it| it.ready) != Some(false)
 }
 
 /// A row of `kubectl get nodes`.
@@ -248,8 +300,23 @@ pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
+/// Returns the value of an optional string field, or an empty string if it is not set.
+pub(crate) fn or_empty(field: &Option<String>) -> &str {
+    field.as_deref().unwrap_or_default()
+}
+
+/// Returns the value of a field that counts something, or 0 if it is not set or negative.
+pub(crate) fn count(field: impl Into<Option<i32>>) -> u64 {
+    let field: Option<i32> = field.into();
+    u64::try_from(field.unwrap_or_default()).unwrap_or_default()
+}
+
+/// Returns the time from the Unix epoch to `time`, or `None` for an earlier time.
+pub(crate) fn since_epoch(time: Timestamp) -> Option<Duration> {
+    u64::try_from(time.as_millisecond()).ok().map(Duration::from_millis)
+}
+
 /// Returns an object's name as `namespace/name`.
-pub(crate) fn full_name(object: &Value) -> String {
-    let name = format!("{}/{}", text(&object["metadata"]["namespace"]), text(&object["metadata"]["name"]));
-    clip_to(&name, MESSAGE_BYTES_MAX)
+pub(crate) fn full_name(metadata: &ObjectMeta) -> String {
+    clip_to(&format!("{}/{}", or_empty(&metadata.namespace), or_empty(&metadata.name)), MESSAGE_BYTES_MAX)
 }

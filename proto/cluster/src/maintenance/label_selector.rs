@@ -1,7 +1,8 @@
 //! Kubernetes label selectors in the syntax of `kubectl --selector`.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 use crate::names::check_subdomain;
 
@@ -92,23 +93,23 @@ impl LabelSelector {
 
     /// Returns whether the selector matches an object's `metadata.labels`.
     #[must_use]
-    pub fn matches(&self, labels: &Value) -> bool {
+    pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         requirements(&self.0).iter().flatten().all(|requirement| {
             let is_listed = |value: &str| requirement.values.as_ref().is_none_or(|all| all.contains(&value));
-            labels[requirement.key].as_str().is_some_and(is_listed) != requirement.is_negated
+            labels.get(requirement.key).map(String::as_str).is_some_and(is_listed) != requirement.is_negated
         })
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
     fn selectors_match_labels_as_in_kubernetes() {
-        let labels = json!({ "app": "web", "example.com/tier": "a" });
+        let labels = BTreeMap::from(
+            [("app", "web"), ("example.com/tier", "a")].map(|(key, value)| (key.to_owned(), value.to_owned())),
+        );
         let matches = |text: &str| LabelSelector::try_from(text.to_owned()).unwrap().matches(&labels);
         for text in ["", "app", "app = web", "app==web,!canary", "example.com/tier in (a, b),x!=y", "x notin (y)"] {
             assert!(matches(text), "{text}");

@@ -7,8 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use jiff::Timestamp;
-use kube::Client;
+use k8s_openapi::api::{coordination::v1 as coordination, core::v1::Pod, discovery::v1::EndpointSlice};
+use kube::{Client, ResourceExt as _};
 use muster_cluster::{
     claim::{clip_to, word},
     condition::{
@@ -22,13 +22,12 @@ use muster_state::{
     State, limits,
     record::{Cluster, Condition, Origin},
 };
-use serde_json::Value;
 use tokio::time::timeout;
 
 use super::{Conditions, caused_by, join_truncated, was_observed};
 use crate::kubernetes::{
     error::LinkError,
-    http_calls::{endpoint_slices, find, items, list, text},
+    http_calls::{count, endpoint_slices, get, is_ready_endpoint, items, list, or_empty, since_epoch},
     nodes::Nodes,
     task::Shared,
 };
@@ -63,20 +62,21 @@ pub(super) struct StaticPod {
 }
 
 impl StaticPod {
-    fn from_object(pod: &Value) -> Self {
-        let container = &pod["spec"]["containers"][0];
-        let arguments = || items(&container["command"]).iter().chain(items(&container["args"])).map(text);
+    fn from_object(pod: &Pod) -> Self {
+        let (spec, status) = (pod.spec.as_ref(), pod.status.as_ref());
+        let container = spec.and_then(|it| it.containers.first());
+        let arguments = || container.into_iter().flat_map(|it| it.command.iter().chain(&it.args)).flatten();
+        let mut conditions = status.into_iter().flat_map(|it| it.conditions.iter().flatten());
+        let waiting = status.and_then(|it| it.container_statuses.as_ref()?.first()?.state.as_ref()?.waiting.as_ref());
         let flag = |name| {
             arguments().filter_map(|it| it.strip_prefix("--")?.strip_prefix(name)?.strip_prefix('=')).next_back()
         };
         Self {
-            node: clip_to(text(&pod["spec"]["nodeName"]), limits::CLAIM_MAX),
-            component: word(text(&pod["metadata"]["labels"]["component"])),
-            address: text(&pod["status"]["podIP"]).parse().ok(),
-            is_ready: items(&pod["status"]["conditions"])
-                .iter()
-                .any(|it| it["type"] == "Ready" && it["status"] == "True"),
-            is_crash_looping: pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff",
+            node: clip_to(spec.map_or("", |it| or_empty(&it.node_name)), limits::CLAIM_MAX),
+            component: word(pod.labels().get("component").map_or("", String::as_str)),
+            address: status.and_then(|it| or_empty(&it.pod_ip).parse().ok()),
+            is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
+            is_crash_looping: waiting.is_some_and(|it| or_empty(&it.reason) == "CrashLoopBackOff"),
             is_current: true,
             flags: FLAGS.into_iter().filter_map(|name| Some((name, word(flag(name)?)))).collect(),
         }
@@ -120,7 +120,7 @@ struct Renewal {
     was_fresh: bool,
 }
 
-type Leases = [Result<Option<Value>, LinkError>; 2];
+type Leases = [Result<Option<Box<coordination::Lease>>, LinkError>; 2];
 
 impl Components {
     /// Returns the conditions of the controller manager, the scheduler, the Nodes and DNS.
@@ -152,8 +152,9 @@ impl Components {
             ]);
             outage.iter().for_each(|error| all.values_mut().for_each(|condition| *condition = unreadable(error)));
             for (elected, lease) in ELECTED.into_iter().zip(&leases) {
-                let evaluate =
-                    |lease: &Option<Value>| self.lease_condition(state, cluster, elected, lease.as_ref(), now_ms);
+                let evaluate = |lease: &Option<Box<coordination::Lease>>| {
+                    self.lease_condition(state, cluster, elected, lease.as_deref(), now_ms)
+                };
                 all.insert(elected.0, lease.as_ref().map_or_else(unreadable, evaluate));
             }
             Some(all)
@@ -161,13 +162,13 @@ impl Components {
         evaluated.unwrap_or_default()
     }
 
-    async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<Value>, LinkError>) {
+    async fn read(&mut self, shared: &Shared, client: &Client) -> (Leases, Result<Vec<EndpointSlice>, LinkError>) {
         let [manager, scheduler] = ELECTED.map(|(_, component)| lease_path(&self.static_pods, component));
         let (manager, scheduler, dns, pods) = tokio::join!(
-            find(client, &manager),
-            find(client, &scheduler),
+            get::<coordination::Lease>(client, &manager),
+            get::<coordination::Lease>(client, &scheduler),
             endpoint_slices(client, "kube-system", "kube-dns"),
-            list(client, STATIC_PODS),
+            list::<Pod>(client, STATIC_PODS),
         );
         if let Ok(pods) = pods {
             self.static_pods = pods.iter().take(STATIC_PODS_MAX).map(StaticPod::from_object).collect();
@@ -178,7 +179,7 @@ impl Components {
         ([manager, scheduler], dns)
     }
 
-    fn update_dns_condition(&mut self, cluster: &Cluster, slices: &[Value]) -> Condition {
+    fn update_dns_condition(&mut self, cluster: &Cluster, slices: &[EndpointSlice]) -> Condition {
         let condition = dns_condition(cluster, self.dns.as_ref(), slices);
         self.dns.insert(condition).clone()
     }
@@ -188,7 +189,7 @@ impl Components {
         state: &State,
         cluster: &Cluster,
         (kind, component): (ClusterCondition, &str),
-        lease: Option<&Value>,
+        lease: Option<&coordination::Lease>,
         now_ms: u64,
     ) -> Condition {
         let pods = || self.static_pods.iter().filter(|pod| pod.component == component);
@@ -206,7 +207,7 @@ impl Components {
                 false => failed("NotRunning", format!("no Pod of {component} is ready")),
             };
         }
-        let Some(spec) = lease.map(|lease| &lease["spec"]) else {
+        let Some(spec) = lease.map(|lease| lease.spec.clone().unwrap_or_default()) else {
             let phase = format!("control-plane/{}", component.trim_start_matches("kube-"));
             let is_skipped = items(&cluster.spec.kubeadm.init["skipPhases"]).iter().any(|it| *it == *phase);
             return match pods().next().is_none() && (is_skipped || cluster.origin == Origin::Imported) {
@@ -214,15 +215,13 @@ impl Components {
                 false => failed("NotRunning", format!("no {component} has acquired its Lease")),
             };
         };
-        let duration =
-            Duration::from_secs(spec["leaseDurationSeconds"].as_u64().unwrap_or(15).clamp(15, 3600)) + ELECTION_GRACE;
-        let time = word(text(&spec["renewTime"]));
+        let duration = Duration::from_secs(count(spec.lease_duration_seconds).clamp(15, 3600)) + ELECTION_GRACE;
+        let time = renew_time(&spec);
         let renewal = match self.renewals.remove(&kind) {
             Some(known) if known.time == time => known,
             known => {
-                let renewed_ms = time.parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
-                let is_recent =
-                    renewed_ms.is_some_and(|at_ms| Duration::from_millis(at_ms.abs_diff(now_ms)) < duration);
+                let renewed = spec.renew_time.and_then(|at| since_epoch(at.0));
+                let is_recent = renewed.is_some_and(|at| at.abs_diff(Duration::from_millis(now_ms)) < duration);
                 Renewal { time, first_seen: Instant::now(), was_fresh: is_recent || known.is_some() }
             }
         };
@@ -241,6 +240,11 @@ impl Components {
     }
 }
 
+/// Formats a Lease's `renewTime` as the API server does. Returns an empty string if it has none.
+fn renew_time(spec: &coordination::LeaseSpec) -> String {
+    spec.renew_time.as_ref().map(|at| format!("{:.6}", at.0)).unwrap_or_default()
+}
+
 fn lease_path(static_pods: &[StaticPod], component: &str) -> String {
     let mut pods = static_pods.iter().filter(|pod| pod.component == component);
     let name = pods.find_map(|pod| pod.flag("leader-elect-resource-name")).unwrap_or(component);
@@ -249,17 +253,18 @@ fn lease_path(static_pods: &[StaticPod], component: &str) -> String {
 
 /// Reads the leader election Leases of the controller manager and the scheduler.
 pub(crate) async fn read_leases(client: &Client) -> Result<BTreeMap<ClusterCondition, Lease>, LinkError> {
-    let pods = list(client, STATIC_PODS).await?;
+    let pods = list::<Pod>(client, STATIC_PODS).await?;
     let pods: Vec<StaticPod> = pods.iter().take(STATIC_PODS_MAX).map(StaticPod::from_object).collect();
     let mut leases = BTreeMap::new();
     for (kind, component) in ELECTED {
-        let object = find(client, &lease_path(&pods, component)).await?.unwrap_or_default();
+        let object = get::<coordination::Lease>(client, &lease_path(&pods, component)).await?;
+        let spec = object.and_then(|it| it.spec).unwrap_or_default();
         let lease = if pods.iter().any(|pod| pod.component == component && pod.flag("leader-elect") == Some("false")) {
             Lease::NotUsed
-        } else if text(&object["spec"]["holderIdentity"]).is_empty() {
+        } else if or_empty(&spec.holder_identity).is_empty() {
             Lease::Free
         } else {
-            Lease::Held(word(text(&object["spec"]["renewTime"])))
+            Lease::Held(renew_time(&spec))
         };
         leases.insert(kind, lease);
     }
@@ -294,9 +299,9 @@ fn nodes_condition(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition
     }
 }
 
-fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[Value]) -> Condition {
-    let endpoints = || slices.iter().flat_map(|slice| items(&slice["endpoints"]));
-    if endpoints().any(|endpoint| endpoint["conditions"]["ready"] != false) {
+fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[EndpointSlice]) -> Condition {
+    let endpoints = || slices.iter().flat_map(|slice| &slice.endpoints);
+    if endpoints().any(is_ready_endpoint) {
         return Condition::new(True, "Ready", "Service kube-dns has a ready endpoint");
     }
     let was_present = known.is_some_and(was_observed);
@@ -307,7 +312,7 @@ fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[Value])
     let is_starting =
         cluster.origin == Origin::Created && known.is_none_or(|it| it.reason == "Starting" || !was_observed(it));
     let reason = if is_starting { "Starting" } else { "NoEndpoints" };
-    let hosts = endpoints().filter_map(|endpoint| endpoint["nodeName"].as_str());
+    let hosts = endpoints().filter_map(|endpoint| endpoint.node_name.as_deref());
     Condition::new(False, reason, "Service kube-dns in kube-system has no ready endpoint").on_nodes(hosts)
 }
 

@@ -70,6 +70,20 @@ async fn drain_evicts_a_pod_only_when_its_disruption_budget_allows_it() {
     world.stop().await;
 }
 
+#[tokio::test]
+async fn pod_that_cannot_be_parsed_fails_the_drain_with_its_name_but_not_its_content() {
+    let (fake_api, world) = start().await;
+    let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
+    let mut pod = mk_pod("web", "w1", "ReplicaSet");
+    pod["spec"]["volumes"] = "canary".into();
+    fake_api.put(NODES, node("w1", "True"));
+    fake_api.put(PODS, pod);
+    let error = Box::pin(round(&client, &drain_of("w1", DrainOptions::default()))).await.unwrap_err().to_string();
+    assert!(error.contains("\"shop/web\" cannot be parsed") && !error.contains("canary"), "{error}");
+    assert_eq!(fake_api.names(PODS), ["web"]);
+    world.stop().await;
+}
+
 fn mk_ready_pod(name: &str, node: &str, owner: &str) -> Value {
     let mut pod = mk_pod(name, node, owner);
     pod["status"]["conditions"] = json!([{ "type": "Ready", "status": "True" }]);

@@ -8,16 +8,17 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::try_join_all;
 use http::Method;
-use kube::Client;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::{Client, core::PartialObjectMeta};
 use muster_cluster::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, NAMES_MAX, PodsLeft};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::{sync::Mutex, time::Instant};
 
 use self::pods::{BlockReason, DrainAction};
 use super::gates;
 use super::pod::{self, CACHED};
 use crate::clock::now_ms;
-use crate::kubernetes::http_calls::{METADATA, find, full_name, list, list_as, node_rows, send, text};
+use crate::kubernetes::http_calls::{METADATA, full_name, get, list, list_as, node_rows, or_empty, parse, send};
 use crate::kubernetes::{error::LinkError, health::read_leases};
 
 /// The number of Nodes processed concurrently, with one request in flight for each.
@@ -34,7 +35,7 @@ const CURRENT: &str = "limit=5000";
 
 /// The result of patching a Node: the updated Node, `None` if it no longer exists, or the API
 /// server's reason for rejecting the patch.
-type Patched = Result<Option<Value>, String>;
+type Patched = Result<Option<Box<Node>>, String>;
 
 /// Evicts Pods during one pass over the Nodes that are being drained.
 struct Evictor<'a> {
@@ -55,7 +56,9 @@ pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkEr
         for (name, node) in names.iter().zip(try_join_all(lifting).await?) {
             match node {
                 Ok(node) => {
-                    drained.still_cordoned.extend(node.filter(cordon::is_cordoned).map(|_| name.clone()));
+                    drained
+                        .still_cordoned
+                        .extend(node.as_deref().filter(|it| cordon::is_cordoned(it)).map(|_| name.clone()));
                     drained.uncordoned.push(name.clone());
                 }
                 Err(why) => tracing::warn!(node = %name, err = %why, "failed to uncordon a Node"),
@@ -115,7 +118,7 @@ impl Evictor<'_> {
             Err(why) => return Ok(left(1, format!("cannot cordon the Node: {why}"))),
         };
         let (options, mut blocked) = (&node.options, Vec::new());
-        let all = list(self.api, &format!("{}&{query}", pod::on_node(&node.name))).await?;
+        let all = list::<Pod>(self.api, &format!("{}&{query}", pod::on_node(&node.name))).await?;
         for pod in &all {
             let why = match pods::drain_action(pod, object, options, now_ms()) {
                 DrainAction::Ignore => None,
@@ -125,7 +128,7 @@ impl Evictor<'_> {
                 DrainAction::Evict if pod::is_dns_replica(pod) => Box::pin(self.evict_dns(pod, options)).await?,
                 DrainAction::Evict => evict(self.api, pod, options, false).await,
             };
-            blocked.extend(why.map(|why| (why, full_name(pod))));
+            blocked.extend(why.map(|why| (why, full_name(&pod.metadata))));
         }
         let first = blocked.iter().min().map(|(why, pod)| muster_state::limits::clip(&why.describe(pod)));
         let lists_daemons = node.is_first_round || blocked.is_empty();
@@ -137,12 +140,12 @@ impl Evictor<'_> {
 
     /// Evicts a DNS replica, unless that would interrupt DNS. kubeadm gives CoreDNS no
     /// PodDisruptionBudget.
-    async fn evict_dns(&self, replica: &Value, options: &DrainOptions) -> Result<Option<BlockReason>, LinkError> {
+    async fn evict_dns(&self, replica: &Pod, options: &DrainOptions) -> Result<Option<BlockReason>, LinkError> {
         let mut has_evicted = self.has_evicted_dns.lock().await;
         if *has_evicted {
             return Ok(Some(BlockReason::Deferred));
         }
-        let replicas = list(self.api, &format!("{}&{CURRENT}", pod::dns_replicas())).await?;
+        let replicas = list::<Pod>(self.api, &format!("{}&{CURRENT}", pod::dns_replicas())).await?;
         if let Some(awaited) = pods::awaited_dns_replica(replica, &replicas, now_ms()) {
             return Ok(Some(BlockReason::LastDnsReplica(awaited)));
         }
@@ -155,8 +158,8 @@ impl Evictor<'_> {
 
 /// Evicts or deletes a Pod and returns why it still blocks the drain. Returns `None` if the Pod no
 /// longer exists or a dry run succeeds.
-async fn evict(api: &Client, pod: &Value, options: &DrainOptions, dry_run: bool) -> Option<BlockReason> {
-    let [namespace, name, uid] = ["namespace", "name", "uid"].map(|field| text(&pod["metadata"][field]));
+async fn evict(api: &Client, pod: &Pod, options: &DrainOptions, dry_run: bool) -> Option<BlockReason> {
+    let [namespace, name, uid] = [&pod.metadata.namespace, &pod.metadata.name, &pod.metadata.uid].map(or_empty);
     // A StatefulSet recreates the Pod with the same name on another Node.
     let mut delete = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid } });
     if let Some(grace_period) = options.grace_period {
@@ -175,7 +178,7 @@ async fn evict(api: &Client, pod: &Value, options: &DrainOptions, dry_run: bool)
         Ok(answer) if answer.is_ok() && dry_run => None,
         Ok(answer) if answer.is_ok() => {
             let loses_empty_dir = pods::has_empty_dir(pod);
-            tracing::info!(pod = ?full_name(pod), loses_empty_dir, "evicted a Pod");
+            tracing::info!(pod = ?full_name(&pod.metadata), loses_empty_dir, "evicted a Pod");
             Some(BlockReason::Terminating)
         }
         Ok(answer) => BlockReason::from_failed_eviction(&answer),
@@ -189,11 +192,11 @@ async fn evict(api: &Client, pod: &Value, options: &DrainOptions, dry_run: bool)
 async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, LinkError> {
     let (path, mut refusal) = (format!("/api/v1/nodes/{name}"), String::new());
     for _ in 0..PATCH_ATTEMPTS {
-        let Some(node) = find(api, &path).await? else { return Ok(Ok(None)) };
+        let Some(node) = get::<Node>(api, &path).await? else { return Ok(Ok(None)) };
         let Some(patch) = cordon::patch(&node, why) else { return Ok(Ok(Some(node))) };
         let answer = send(api, Method::PATCH, &format!("{path}?fieldManager={}", cordon::MANAGER), &patch).await?;
         if answer.is_ok() && answer.body.is_object() {
-            return Ok(Ok(Some(answer.body)));
+            return Ok(Ok(Some(Box::new(parse(answer.body)?))));
         }
         refusal = answer.message();
     }
@@ -202,9 +205,11 @@ async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, L
 
 /// Lists the Nodes that Muster has cordoned, and those that someone else has.
 async fn cordoned_nodes(api: &Client) -> Result<[Vec<String>; 2], LinkError> {
-    let cordoned = list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
-    let name =
-        |node: &Value| muster_cluster::claim::clip_to(text(&node["metadata"]["name"]), muster_state::limits::CLAIM_MAX);
-    let (own, foreign): (Vec<&Value>, Vec<&Value>) = cordoned.iter().partition(|node| cordon::is_owned_by_muster(node));
+    let cordoned: Vec<PartialObjectMeta> =
+        list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
+    let name = |node: &PartialObjectMeta| {
+        muster_cluster::claim::clip_to(or_empty(&node.metadata.name), muster_state::limits::CLAIM_MAX)
+    };
+    let (own, foreign): (Vec<_>, Vec<_>) = cordoned.iter().partition(|node| cordon::is_owned_by_muster(&node.metadata));
     Ok([own, foreign].map(|nodes| nodes.into_iter().map(name).take(NAMES_MAX).collect()))
 }

@@ -4,18 +4,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kube::Client;
+use k8s_openapi::{
+    api::{
+        apps::v1::{DaemonSet, Deployment},
+        core::v1::{Node, NodeSelectorRequirement, NodeSelectorTerm, Pod, Taint},
+    },
+    apimachinery::pkg::{
+        apis::meta::v1::{LabelSelector, LabelSelectorRequirement, ObjectMeta},
+        util::intstr::IntOrString,
+    },
+};
+use kube::{Client, ResourceExt as _, core::SelectorExt as _};
 use muster_cluster::{
     claim::word,
     maintenance::gates::{AddonProblem, DaemonPod, NodeCheck, PodSelector},
 };
 use muster_state::limits::clip;
-use serde_json::{Value, json};
 
 use super::pod::{self, CACHED};
 use crate::kubernetes::{
     error::LinkError,
-    http_calls::{find, for_each, full_name, items, list, text},
+    http_calls::{count, for_each, full_name, get, list, or_empty},
 };
 
 const KUBE_PROXY: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
@@ -33,7 +42,7 @@ struct AddonPods {
 }
 
 impl AddonPods {
-    fn add(&mut self, object: &Value, not_ready: &BTreeSet<String>) {
+    fn add(&mut self, object: &Pod, not_ready: &BTreeSet<String>) {
         let node = pod::node_name(object);
         if not_ready.contains(node) {
             self.unready_nodes.insert(node.to_owned());
@@ -57,21 +66,17 @@ fn problem(message: &str) -> AddonProblem {
     AddonProblem { message: clip(message), node: String::new() }
 }
 
-fn describe_unready(object: &Value) -> String {
+fn describe_unready(object: &Pod) -> String {
     let place = match pod::node_name(object) {
         "" => "is not scheduled".to_owned(),
         node => format!("on {} is not Ready", word(node)),
     };
     let why = pod::failure(object).map(|reason| format!(" ({})", word(reason)));
-    format!("Pod {} {place}{}", full_name(object), why.unwrap_or_default())
+    format!("Pod {} {place}{}", full_name(&object.metadata), why.unwrap_or_default())
 }
 
-fn status(object: &Value, field: &str) -> u64 {
-    object["status"][field].as_u64().unwrap_or_default()
-}
-
-fn is_observed(object: &Value) -> bool {
-    status(object, "observedGeneration") >= object["metadata"]["generation"].as_u64().unwrap_or_default()
+fn is_observed(metadata: &ObjectMeta, observed_generation: Option<i64>) -> bool {
+    observed_generation.unwrap_or_default() >= metadata.generation.unwrap_or_default()
 }
 
 /// Checks that kube-proxy and CoreDNS have rolled out, and returns the problem if that cannot be
@@ -85,28 +90,37 @@ pub(super) async fn addons(api: &Client, not_ready: &BTreeSet<String>) -> Option
 }
 
 async fn kube_proxy(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option<AddonProblem>, LinkError> {
-    let Some(set) = find(api, KUBE_PROXY).await? else { return Ok(None) };
-    let done = status(&set, "updatedNumberScheduled").min(status(&set, "numberAvailable"));
+    let Some(set) = get::<DaemonSet>(api, KUBE_PROXY).await? else { return Ok(None) };
+    let status = set.status.clone().unwrap_or_default();
+    let done = count(status.updated_number_scheduled).min(count(status.number_available));
     // There is one Pod for each Node, so list them only if the status does not suffice.
-    if is_observed(&set) && done >= status(&set, "desiredNumberScheduled") {
+    if is_observed(&set.metadata, status.observed_generation) && done >= count(status.desired_number_scheduled) {
         return Ok(None);
     }
-    let selector = pod::parse_selector(&set["spec"]["selector"]).unwrap_or_default().to_string();
+    let selector =
+        set.spec.as_ref().and_then(|spec| pod::parse_selector(&spec.selector)).unwrap_or_default().to_string();
     let mut pods = AddonPods::default();
-    for_each(api, &pod::with_labels("kube-system", &selector), |object| pods.add(object, not_ready)).await?;
+    for_each(api, &pod::with_labels("kube-system", &selector), |object: &Pod| pods.add(object, not_ready)).await?;
     Ok(kube_proxy_problem(&set, pods))
 }
 
-fn kube_proxy_problem(set: &Value, pods: AddonPods) -> Option<AddonProblem> {
-    let (desired, updated) = (status(set, "desiredNumberScheduled"), status(set, "updatedNumberScheduled"));
+fn kube_proxy_problem(set: &DaemonSet, pods: AddonPods) -> Option<AddonProblem> {
+    let status = set.status.clone().unwrap_or_default();
+    let (desired, updated) = (count(status.desired_number_scheduled), count(status.updated_number_scheduled));
     let (ready, down) = (pods.ready, pods.unready_nodes.len() as u64);
-    let strategy = &set["spec"]["updateStrategy"];
-    let limit = &strategy["rollingUpdate"]["maxUnavailable"];
-    let percent = || text(limit).strip_suffix('%')?.parse::<u64>().ok();
-    let limit = limit.as_u64().or_else(|| Some(desired.saturating_mul(percent()?).div_ceil(100))).unwrap_or(1);
+    let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.clone()).unwrap_or_default();
+    let limit = match strategy.rolling_update.and_then(|it| it.max_unavailable) {
+        Some(IntOrString::Int(limit)) => count(limit),
+        Some(IntOrString::String(limit)) => {
+            let percent = limit.strip_suffix('%').and_then(|it| it.parse::<u64>().ok());
+            percent.map_or(1, |percent| desired.saturating_mul(percent).div_ceil(100))
+        }
+        None => 1,
+    };
     // The controller updates no further Pod while Nodes that are not Ready use up `maxUnavailable`.
-    let cannot_progress = strategy["type"] == "OnDelete" || down >= limit.max(1);
-    let is_updated = is_observed(set) && (updated + down >= desired || cannot_progress);
+    let cannot_progress = or_empty(&strategy.type_) == "OnDelete" || down >= limit.max(1);
+    let is_updated =
+        is_observed(&set.metadata, status.observed_generation) && (updated + down >= desired || cannot_progress);
     pods.into_problem(is_updated).or_else(|| {
         let counts = format!("{updated} of {desired} Pods are updated, and {ready} are Ready");
         (!is_updated || ready + down < desired)
@@ -115,17 +129,19 @@ fn kube_proxy_problem(set: &Value, pods: AddonPods) -> Option<AddonProblem> {
 }
 
 async fn core_dns(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option<AddonProblem>, LinkError> {
-    let Some(deployment) = find(api, CORE_DNS).await? else { return Ok(None) };
+    let Some(deployment) = get::<Deployment>(api, CORE_DNS).await? else { return Ok(None) };
     let mut pods = AddonPods::default();
-    let replicas = list(api, &format!("{}&{CACHED}", pod::dns_replicas())).await?;
+    let replicas = list::<Pod>(api, &format!("{}&{CACHED}", pod::dns_replicas())).await?;
     replicas.iter().for_each(|object| pods.add(object, not_ready));
     Ok(core_dns_problem(&deployment, pods))
 }
 
-fn core_dns_problem(deployment: &Value, pods: AddonPods) -> Option<AddonProblem> {
-    let old = status(deployment, "replicas").saturating_sub(status(deployment, "updatedReplicas"));
-    let is_updated = is_observed(deployment) && old == 0;
-    let is_available = status(deployment, "availableReplicas") > 0 || deployment["spec"]["replicas"] == 0;
+fn core_dns_problem(deployment: &Deployment, pods: AddonPods) -> Option<AddonProblem> {
+    let status = deployment.status.clone().unwrap_or_default();
+    let old = count(status.replicas).saturating_sub(count(status.updated_replicas));
+    let is_updated = is_observed(&deployment.metadata, status.observed_generation) && old == 0;
+    let is_available =
+        count(status.available_replicas) > 0 || deployment.spec.as_ref().is_some_and(|it| it.replicas == Some(0));
     pods.into_problem(is_updated).or_else(|| {
         let why = if is_updated { "has no available replica" } else { "still has replicas of its previous revision" };
         (!is_updated || !is_available).then(|| problem(&format!("Deployment kube-system/coredns {why}")))
@@ -156,7 +172,7 @@ pub(super) async fn verify(api: &Client, checks: &[NodeCheck]) -> BTreeMap<Strin
 async fn unready_selected_pod(api: &Client, pods: &PodSelector) -> Result<Option<String>, LinkError> {
     let (namespace, selector) = (&pods.namespace, pods.selector.as_str());
     let (mut has_match, mut unready) = (false, None);
-    for_each(api, &pod::with_labels(namespace, selector), |object| {
+    for_each(api, &pod::with_labels(namespace, selector), |object: &Pod| {
         has_match = true;
         if unready.is_none() && !pod::is_ready(object) {
             unready = Some(describe_unready(object));
@@ -170,12 +186,12 @@ async fn unready_daemon_pod(api: &Client, check: &NodeCheck) -> Result<Option<St
     if check.daemons.is_empty() {
         return Ok(None);
     }
-    let pods = list(api, &format!("{}&{CACHED}", pod::on_node(&check.name))).await?;
+    let pods = list::<Pod>(api, &format!("{}&{CACHED}", pod::on_node(&check.name))).await?;
     for before in &check.daemons {
         let Some(why) = daemon_wait(before, check.has_rebooted, &pods) else { continue };
         let (namespace, name) = before.daemon_set.split_once('/').unwrap_or_default();
-        let set = find(api, &format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}")).await?;
-        let node = find(api, &format!("/api/v1/nodes/{}", check.name)).await?;
+        let set = get::<DaemonSet>(api, &format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}")).await?;
+        let node = get::<Node>(api, &format!("/api/v1/nodes/{}", check.name)).await?;
         if set.zip(node).is_some_and(|(set, node)| wants_pod_on(&set, &node)) {
             return Ok(Some(why));
         }
@@ -185,13 +201,13 @@ async fn unready_daemon_pod(api: &Client, check: &NodeCheck) -> Result<Option<St
 
 /// Checks that a DaemonSet has a Ready Pod among a Node's `pods` again, and returns the reason if
 /// not. `before` is the DaemonSet's Pod from before the maintenance.
-fn daemon_wait(before: &DaemonPod, has_rebooted: bool, pods: &[Value]) -> Option<String> {
+fn daemon_wait(before: &DaemonPod, has_rebooted: bool, pods: &[Pod]) -> Option<String> {
     let mut why = format!("DaemonSet {} has no Pod on the Node yet", before.daemon_set);
     for object in pods {
         let Some(now) = pod::of_daemon_set(object).filter(|now| now.daemon_set == before.daemon_set) else { continue };
         why = match (now.is_ready, has_rebooted && now.container == before.container) {
             (true, false) => return None,
-            (true, true) => format!("Pod {} has not started since the reboot", full_name(object)),
+            (true, true) => format!("Pod {} has not started since the reboot", full_name(&object.metadata)),
             (false, _) => describe_unready(object),
         };
     }
@@ -200,46 +216,62 @@ fn daemon_wait(before: &DaemonPod, has_rebooted: bool, pods: &[Value]) -> Option
 
 /// Checks whether a DaemonSet should have a Pod on a Node. A rule that cannot be evaluated counts as
 /// a match. Kubernetes' own taints are ignored, because they are temporary.
-fn wants_pod_on(set: &Value, node: &Value) -> bool {
-    let spec = &set["spec"]["template"]["spec"];
-    let matches = |selector: Value| pod::parse_selector(&selector).is_none_or(|it| pod::is_selected(node, &it));
-    let required = &spec["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    let terms = items(&required["nodeSelectorTerms"]);
-    let is_tolerated = |taint: &Value| {
-        items(&spec["tolerations"]).iter().any(|it| {
-            ["key", "effect"].into_iter().all(|field| text(&it[field]).is_empty() || it[field] == taint[field])
-                && (it["operator"] == "Exists" || text(&it["value"]) == text(&taint["value"]))
+fn wants_pod_on(set: &DaemonSet, node: &Node) -> bool {
+    let spec = set.spec.as_ref().and_then(|it| it.template.spec.as_ref());
+    let affinity = spec.and_then(|it| it.affinity.as_ref()?.node_affinity.as_ref());
+    let required = affinity.and_then(|it| it.required_during_scheduling_ignored_during_execution.as_ref());
+    let terms = required.map(|it| it.node_selector_terms.as_slice()).unwrap_or_default();
+    let matches = |selector: LabelSelector| pod::parse_selector(&selector).is_none_or(|it| it.matches(node.labels()));
+    let matches_term = |term: &NodeSelectorTerm| {
+        let convert = |it: NodeSelectorRequirement| LabelSelectorRequirement {
+            key: it.key,
+            operator: it.operator,
+            values: it.values,
+        };
+        let expressions = term.match_expressions.iter().flatten().cloned().map(convert);
+        matches(LabelSelector { match_expressions: Some(expressions.collect()), match_labels: None })
+    };
+    let is_tolerated = |taint: &Taint| {
+        spec.into_iter().flat_map(|it| it.tolerations.iter().flatten()).any(|it| {
+            ["", taint.key.as_str()].contains(&or_empty(&it.key))
+                && ["", taint.effect.as_str()].contains(&or_empty(&it.effect))
+                && (or_empty(&it.operator) == "Exists" || or_empty(&it.value) == or_empty(&taint.value))
         })
     };
-    let repels = |taint: &Value| {
-        taint["effect"] != "PreferNoSchedule"
-            && !text(&taint["key"]).starts_with("node.kubernetes.io/")
-            && !is_tolerated(taint)
+    let repels = |taint: &Taint| {
+        taint.effect != "PreferNoSchedule" && !taint.key.starts_with("node.kubernetes.io/") && !is_tolerated(taint)
     };
-    !set["metadata"]["deletionTimestamp"].is_string()
-        && matches(json!({ "matchLabels": spec["nodeSelector"] }))
-        && (terms.is_empty() || terms.iter().any(|it| matches(json!({ "matchExpressions": it["matchExpressions"] }))))
-        && !items(&node["spec"]["taints"]).iter().any(repels)
+    set.metadata.deletion_timestamp.is_none()
+        && matches(LabelSelector {
+            match_labels: spec.and_then(|it| it.node_selector.clone()),
+            match_expressions: None,
+        })
+        && (terms.is_empty() || terms.iter().any(matches_term))
+        && !node.spec.iter().flat_map(|it| it.taints.iter().flatten()).any(repels)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use serde_json::{Value, json};
 
-    fn mk_pod(node: &str, is_ready: bool) -> Value {
+    use super::*;
+    use crate::kubernetes::http_calls::parse;
+
+    fn mk_pod(node: &str, is_ready: bool) -> Pod {
         let owner = json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "name": "disk", "controller": true });
-        json!({
+        let pod = json!({
             "metadata": { "namespace": "ns", "name": "a", "ownerReferences": [owner] },
             "spec": { "nodeName": node },
             "status": {
                 "conditions": [{ "type": "Ready", "status": if is_ready { "True" } else { "False" } }],
                 "containerStatuses": [{ "containerID": "first" }],
             },
-        })
+        });
+        parse(pod).unwrap()
     }
 
     /// Summarises `pods` in a cluster whose only NotReady Node is `down`.
-    fn summary(pods: &[Value]) -> AddonPods {
+    fn summary(pods: &[Pod]) -> AddonPods {
         let mut summary = AddonPods::default();
         pods.iter().for_each(|pod| summary.add(pod, &["down".to_owned()].into()));
         summary
@@ -247,11 +279,11 @@ mod tests {
 
     #[test]
     fn kube_proxy_health_check_ignores_unready_pods_only_on_nodes_that_are_not_ready() {
-        let check = |generation: u64, updated: u64, pods: &[Value]| {
+        let check = |generation: u64, updated: u64, pods: &[Pod]| {
             let status =
                 json!({ "observedGeneration": 2, "desiredNumberScheduled": 2, "updatedNumberScheduled": updated });
             let set = json!({ "metadata": { "generation": generation }, "status": status });
-            kube_proxy_problem(&set, summary(pods)).map(|problem| problem.message)
+            kube_proxy_problem(&parse(set).unwrap(), summary(pods)).map(|problem| problem.message)
         };
         let (ready, down) = ([mk_pod("a", true), mk_pod("b", true)], [mk_pod("a", true), mk_pod("down", false)]);
         assert_eq!([check(2, 2, &ready), check(2, 1, &down), check(2, 0, &down)], [None, None, None]);
@@ -262,12 +294,13 @@ mod tests {
 
     #[test]
     fn core_dns_health_check_ignores_unscheduled_pods_and_names_a_node_only_for_a_single_failing_pod() {
-        let check = |updated: u64, available: u64, pods: &[Value]| {
+        let check = |updated: u64, available: u64, pods: &[Pod]| {
             let status = json!({ "replicas": 2, "updatedReplicas": updated, "availableReplicas": available });
-            core_dns_problem(&json!({ "status": status }), summary(pods)).map(|problem| problem.node)
+            core_dns_problem(&parse(json!({ "status": status })).unwrap(), summary(pods)).map(|problem| problem.node)
         };
         let mut failing = mk_pod("b", false);
-        failing["status"]["containerStatuses"][0]["state"] = json!({ "waiting": { "reason": "ErrImagePull" } });
+        let state = json!({ "waiting": { "reason": "ErrImagePull" } });
+        failing.status = Some(parse(json!({ "containerStatuses": [{ "state": state }] })).unwrap());
         assert_eq!(check(2, 1, &[mk_pod("a", true), mk_pod("", false), mk_pod("down", false)]), None);
         assert_eq!(check(2, 1, &[mk_pod("a", true), failing.clone()]).as_deref(), Some("b"));
         for (updated, available, pods) in
@@ -294,7 +327,8 @@ mod tests {
         let wants = |spec: Value, taint: &str| {
             let taints = json!([{ "key": taint, "effect": "NoSchedule" }]);
             let node = json!({ "metadata": { "labels": { "disk": "ssd" } }, "spec": { "taints": taints } });
-            wants_pod_on(&json!({ "spec": { "template": { "spec": spec } } }), &node)
+            let set = json!({ "spec": { "template": { "spec": spec } } });
+            wants_pod_on(&parse(set).unwrap(), &parse(node).unwrap())
         };
         let affinity = |operator: &str| {
             let terms = json!([{ "matchExpressions": [{ "key": "disk", "operator": operator }] }]);

@@ -1,15 +1,17 @@
 //! Reads Pods, and the parts of their status that drains and health gates depend on.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use kube::core::{Selector, SelectorExt as _};
+use k8s_openapi::{
+    api::core::v1::{ContainerStatus, Pod, PodCondition},
+    apimachinery::pkg::apis::meta::v1::{LabelSelector, OwnerReference},
+};
+use kube::{ResourceExt as _, core::Selector};
 use muster_cluster::claim::clip_to;
 use muster_cluster::maintenance::gates::DaemonPod;
 use muster_state::limits::CLAIM_MAX;
-use serde_json::Value;
 
-use crate::kubernetes::http_calls::{items, percent_encode, text};
+use crate::kubernetes::http_calls::{or_empty, percent_encode, since_epoch};
 
 /// The field selector that excludes terminated Pods, of which a cluster may have any number.
 pub(super) const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
@@ -34,74 +36,86 @@ pub(super) fn dns_replicas() -> String {
     with_labels("kube-system", "k8s-app=kube-dns")
 }
 
-pub(super) fn is_dns_replica(pod: &Value) -> bool {
-    pod["metadata"]["namespace"] == "kube-system" && pod["metadata"]["labels"]["k8s-app"] == "kube-dns"
+pub(super) fn is_dns_replica(pod: &Pod) -> bool {
+    or_empty(&pod.metadata.namespace) == "kube-system" && label(pod, "k8s-app") == "kube-dns"
+}
+
+/// Returns the value of a label, or an empty string if the Pod does not have it.
+pub(super) fn label<'a>(pod: &'a Pod, key: &str) -> &'a str {
+    pod.labels().get(key).map_or("", String::as_str)
 }
 
 /// Returns the name of the Pod's Node, or an empty string if the Pod is not scheduled.
-pub(super) fn node_name(pod: &Value) -> &str {
-    text(&pod["spec"]["nodeName"])
+pub(super) fn node_name(pod: &Pod) -> &str {
+    pod.spec.as_ref().map_or("", |spec| or_empty(&spec.node_name))
 }
 
-pub(super) fn controller(pod: &Value) -> Option<&Value> {
-    items(&pod["metadata"]["ownerReferences"]).iter().find(|owner| owner["controller"] == true)
+pub(super) fn phase(pod: &Pod) -> &str {
+    pod.status.as_ref().map_or("", |status| or_empty(&status.phase))
 }
 
-pub(super) fn is_terminating(pod: &Value) -> bool {
-    pod["metadata"]["deletionTimestamp"].is_string()
+pub(super) fn controller(pod: &Pod) -> Option<&OwnerReference> {
+    pod.owner_references().iter().find(|owner| owner.controller == Some(true))
+}
+
+pub(super) fn container_statuses(pod: &Pod) -> &[ContainerStatus] {
+    pod.status.as_ref().and_then(|status| status.container_statuses.as_deref()).unwrap_or_default()
+}
+
+fn conditions(pod: &Pod) -> &[PodCondition] {
+    pod.status.as_ref().and_then(|status| status.conditions.as_deref()).unwrap_or_default()
+}
+
+pub(super) fn is_terminating(pod: &Pod) -> bool {
+    pod.metadata.deletion_timestamp.is_some()
 }
 
 /// Checks whether the Pod's deletion timestamp is more than `limit` in the past.
-pub(super) fn is_overdue(pod: &Value, limit: Duration, now_ms: u64) -> bool {
-    let end = humantime::parse_rfc3339(text(&pod["metadata"]["deletionTimestamp"]));
-    end.is_ok_and(|end| end + limit < UNIX_EPOCH + Duration::from_millis(now_ms))
+pub(super) fn is_overdue(pod: &Pod, limit: Duration, now_ms: u64) -> bool {
+    let end = pod.metadata.deletion_timestamp.as_ref().and_then(|at| since_epoch(at.0));
+    end.is_some_and(|end| end + limit < Duration::from_millis(now_ms))
 }
 
 /// Checks whether the Pod is still terminating more than `STUCK_AFTER` past its grace period.
-pub(super) fn is_stuck(pod: &Value, now_ms: u64) -> bool {
+pub(super) fn is_stuck(pod: &Pod, now_ms: u64) -> bool {
     is_overdue(pod, STUCK_AFTER, now_ms)
 }
 
-/// Checks whether the Pod is Ready and not terminating.
-pub(super) fn is_ready(pod: &Value) -> bool {
-    let mut conditions = items(&pod["status"]["conditions"]).iter();
-    !is_terminating(pod) && conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+/// Checks whether the Pod's `Ready` condition is true, which it can be while the Pod terminates.
+pub(super) fn has_ready_condition(pod: &Pod) -> bool {
+    conditions(pod).iter().any(|it| it.type_ == "Ready" && it.status == "True")
 }
 
-pub(super) fn is_unschedulable(pod: &Value) -> bool {
-    let mut conditions = items(&pod["status"]["conditions"]).iter();
-    conditions.any(|it| it["type"] == "PodScheduled" && it["reason"] == "Unschedulable")
+/// Checks whether the Pod is Ready and not terminating.
+pub(super) fn is_ready(pod: &Pod) -> bool {
+    !is_terminating(pod) && has_ready_condition(pod)
+}
+
+pub(super) fn is_unschedulable(pod: &Pod) -> bool {
+    conditions(pod).iter().any(|it| it.type_ == "PodScheduled" && or_empty(&it.reason) == "Unschedulable")
 }
 
 /// Returns why a container of the Pod cannot run, such as `CrashLoopBackOff`. Returns `None` for a
 /// Pod that is only starting.
-pub(super) fn failure(pod: &Value) -> Option<&str> {
-    let containers =
-        ["initContainerStatuses", "containerStatuses"].into_iter().flat_map(|it| items(&pod["status"][it]));
-    let mut reasons = containers.filter_map(|container| container["state"]["waiting"]["reason"].as_str());
+pub(super) fn failure(pod: &Pod) -> Option<&str> {
+    let containers = pod.status.as_ref()?.init_container_statuses.iter().flatten().chain(container_statuses(pod));
+    let mut reasons = containers.filter_map(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_deref());
     reasons.find(|reason| !matches!(*reason, "ContainerCreating" | "PodInitializing"))
 }
 
 /// Summarises a Pod that belongs to a DaemonSet. Returns `None` for any other Pod.
-pub(super) fn of_daemon_set(pod: &Value) -> Option<DaemonPod> {
-    let owner = controller(pod).filter(|owner| owner["kind"] == "DaemonSet" && owner["apiVersion"] == "apps/v1")?;
-    let name = format!("{}/{}", text(&pod["metadata"]["namespace"]), text(&owner["name"]));
+pub(super) fn of_daemon_set(pod: &Pod) -> Option<DaemonPod> {
+    let owner = controller(pod).filter(|owner| owner.kind == "DaemonSet" && owner.api_version == "apps/v1")?;
     // The API server does not validate an owner's name, which becomes part of a request path.
-    let is_valid = muster_cluster::NodeName::parse(text(&owner["name"])).is_ok();
+    let is_valid = muster_cluster::NodeName::parse(owner.name.as_str()).is_ok();
     is_valid.then(|| DaemonPod {
-        daemon_set: name,
-        container: clip_to(text(&pod["status"]["containerStatuses"][0]["containerID"]), CLAIM_MAX),
+        daemon_set: format!("{}/{}", or_empty(&pod.metadata.namespace), owner.name),
+        container: clip_to(container_statuses(pod).first().map_or("", |it| or_empty(&it.container_id)), CLAIM_MAX),
         is_ready: is_ready(pod),
     })
 }
 
-/// Parses a selector with `matchLabels` and `matchExpressions`. Returns `None` if it is null or has an
-/// operator that label selectors do not have.
-pub(super) fn parse_selector(selector: &Value) -> Option<Selector> {
-    Selector::try_from(serde_json::from_value::<LabelSelector>(selector.clone()).ok()?).ok()
-}
-
-/// Checks whether `selector` matches the labels of a Pod or a Node.
-pub(super) fn is_selected(object: &Value, selector: &Selector) -> bool {
-    selector.matches(&serde_json::from_value(object["metadata"]["labels"].clone()).unwrap_or_default())
+/// Parses a selector. Returns `None` if it has an operator that label selectors do not have.
+pub(super) fn parse_selector(selector: &LabelSelector) -> Option<Selector> {
+    Selector::try_from(selector.clone()).ok()
 }

@@ -4,12 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use http::Method;
-use kube::Client;
+use k8s_openapi::{
+    api::{
+        admissionregistration::v1::{
+            MutatingWebhookConfiguration, ValidatingWebhookConfiguration, WebhookClientConfig,
+        },
+        core::v1::Service,
+        discovery::v1::EndpointSlice,
+    },
+    apimachinery::pkg::apis::meta::v1::APIGroup,
+};
+use kube::{Client, core::PartialObjectMeta};
 use muster_cluster::claim::{clip_to, word};
 use muster_cluster::maintenance::drain::NAMES_MAX;
 use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Kubelets, Survey, Webhook};
 use muster_state::{ClusterId, command::RecordSurvey, record::Cluster};
-use serde_json::Value;
 
 use super::blocking_pods;
 use crate::context::Server;
@@ -17,7 +26,7 @@ use crate::kubernetes::{
     access::{self, Access, Identity},
     error::LinkError,
     etcd::Observer,
-    http_calls::{METADATA, NodeRow, endpoint_slices, find, items, list, list_as, node_rows, raw, text},
+    http_calls::{METADATA, NodeRow, endpoint_slices, get, is_ready_endpoint, list, list_as, node_rows, or_empty, raw},
     route::{Destination, Target},
 };
 
@@ -33,6 +42,7 @@ const SERVICES_MAX: usize = 200;
 /// The length limit for a field manager name in `managedFields`. API clients can set the name to
 /// anything.
 const CLIENT_BYTES_MAX: usize = 64;
+const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 
 /// An API group, version and resource name.
 type Resource = [String; 3];
@@ -133,9 +143,9 @@ async fn metrics(api: &Client) -> Option<Metrics> {
 async fn api_servers(api: &Client, mut known: Vec<Destination>) -> Result<Vec<Destination>, LinkError> {
     known.retain(|destination| !destination.node_name.is_empty());
     for slice in endpoint_slices(api, "default", "kubernetes").await? {
-        let port = slice["ports"][0]["port"].as_u64().and_then(|port| port.try_into().ok()).unwrap_or(6443);
-        for endpoint in items(&slice["endpoints"]).iter().take(SERVERS_MAX) {
-            let target = Target { host: text(&endpoint["addresses"][0]).to_owned(), port };
+        let port = slice.ports.as_ref().and_then(|ports| u16::try_from(ports.first()?.port?).ok()).unwrap_or(6443);
+        for endpoint in slice.endpoints.iter().take(SERVERS_MAX) {
+            let target = Target { host: endpoint.addresses.first().cloned().unwrap_or_default(), port };
             if !known.iter().any(|destination| destination.direct.contains(&target)) {
                 known.push(Destination::at(target));
             }
@@ -153,16 +163,17 @@ async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedA
         let form = if group.is_empty() { version.clone() } else { format!("{group}/{version}") };
         // Use the preferred version, so that this request does not count as a use of the deprecated
         // one.
-        let served = if group.is_empty() { None } else { find(api, &format!("/apis/{group}")).await? };
-        let preferred = served.as_ref().and_then(|group| group["preferredVersion"]["groupVersion"].as_str());
+        let served = if group.is_empty() { None } else { get::<APIGroup>(api, &format!("/apis/{group}")).await? };
+        let preferred = served.and_then(|group| group.preferred_version).map(|it| it.group_version);
         let mut clients = BTreeSet::new();
         if let Some(preferred) = preferred {
             // Some resources can't be listed.
-            let objects = list_as(api, &format!("/apis/{preferred}/{resource}?limit=500"), METADATA).await;
+            let objects =
+                list_as::<PartialObjectMeta>(api, &format!("/apis/{preferred}/{resource}?limit=500"), METADATA).await;
             let objects = objects.unwrap_or_default();
-            let writers = objects.iter().flat_map(|object| items(&object["metadata"]["managedFields"]));
-            let writers = writers.filter(|writer| writer["apiVersion"] == *form);
-            clients.extend(writers.map(|writer| clip_to(text(&writer["manager"]), CLIENT_BYTES_MAX)));
+            let writers = objects.iter().flat_map(|object| object.metadata.managed_fields.iter().flatten());
+            let writers = writers.filter(|writer| or_empty(&writer.api_version) == form);
+            clients.extend(writers.map(|writer| clip_to(or_empty(&writer.manager), CLIENT_BYTES_MAX)));
         }
         found.push(DeprecatedApi {
             api: format!("{form} {resource}"),
@@ -176,21 +187,26 @@ async fn deprecated(api: &Client, servers: &[Metrics]) -> Result<Vec<DeprecatedA
 
 async fn webhooks(api: &Client) -> Result<Vec<Webhook>, LinkError> {
     let mut by_service: BTreeMap<[String; 2], BTreeSet<String>> = BTreeMap::new();
-    for kind in ["mutating", "validating"] {
-        for all in list(api, &format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations")).await? {
-            for hook in items(&all["webhooks"]).iter().filter(|hook| hook["failurePolicy"] != "Ignore") {
-                let service = ["namespace", "name"].map(|it| text(&hook["clientConfig"]["service"][it]).to_owned());
-                // The API server does not validate these names.
-                if service.iter().all(|word| muster_cluster::NodeName::parse(word).is_ok()) {
-                    by_service.entry(service).or_default().insert(clip_to(text(&hook["name"]), 253));
-                }
-            }
+    let mut add = |name: String, failure_policy: Option<String>, config: WebhookClientConfig| {
+        let service = config.service.map(|it| [it.namespace, it.name]).unwrap_or_default();
+        // The API server does not validate these names.
+        let is_valid = service.iter().all(|word| muster_cluster::NodeName::parse(word).is_ok());
+        if is_valid && or_empty(&failure_policy) != "Ignore" {
+            by_service.entry(service).or_default().insert(clip_to(&name, 253));
         }
+    };
+    for all in list::<MutatingWebhookConfiguration>(api, &format!("{ADMISSION}/mutatingwebhookconfigurations")).await? {
+        all.webhooks.into_iter().flatten().for_each(|it| add(it.name, it.failure_policy, it.client_config));
+    }
+    for all in
+        list::<ValidatingWebhookConfiguration>(api, &format!("{ADMISSION}/validatingwebhookconfigurations")).await?
+    {
+        all.webhooks.into_iter().flatten().for_each(|it| add(it.name, it.failure_policy, it.client_config));
     }
     let mut found = Vec::new();
     for ([namespace, service], names) in by_service.into_iter().take(SERVICES_MAX) {
-        let object = find(api, &format!("/api/v1/namespaces/{namespace}/services/{service}")).await?;
-        if object.is_some_and(|object| object["spec"]["type"] == "ExternalName") {
+        let object = get::<Service>(api, &format!("/api/v1/namespaces/{namespace}/services/{service}")).await?;
+        if object.and_then(|it| it.spec).is_some_and(|spec| or_empty(&spec.type_) == "ExternalName") {
             continue;
         }
         if let Some(node) = only_node(&endpoint_slices(api, &namespace, &service).await?) {
@@ -203,9 +219,9 @@ async fn webhooks(api: &Client) -> Result<Vec<Webhook>, LinkError> {
 
 /// Checks whether a Service depends on a single Node, and if so returns that Node's name. Returns
 /// an empty name if the Service has no ready endpoints.
-fn only_node(slices: &[Value]) -> Option<String> {
-    let ready = slices.iter().flat_map(|it| items(&it["endpoints"])).filter(|it| it["conditions"]["ready"] != false);
-    let nodes: Option<BTreeSet<&str>> = ready.map(|endpoint| endpoint["nodeName"].as_str()).collect();
+fn only_node(slices: &[EndpointSlice]) -> Option<String> {
+    let ready = slices.iter().flat_map(|it| &it.endpoints).filter(|it| is_ready_endpoint(it));
+    let nodes: Option<BTreeSet<&str>> = ready.map(|endpoint| endpoint.node_name.as_deref()).collect();
     nodes.filter(|nodes| nodes.len() < 2).map(|nodes| nodes.into_iter().collect())
 }
 
@@ -222,9 +238,10 @@ fn kubelets(nodes: &[NodeRow]) -> Vec<Kubelets> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::kubernetes::http_calls::parse;
 
     #[test]
     fn metrics_parser_finds_apis_scheduled_for_removal_and_sums_their_requests() {
@@ -247,7 +264,7 @@ mod tests {
     #[test]
     fn webhook_is_flagged_if_its_ready_pods_run_on_fewer_than_two_nodes() {
         let on = |node: &str, ready| json!({ "nodeName": node, "conditions": { "ready": ready } });
-        let of = |endpoints: Value| only_node(&[json!({ "endpoints": endpoints })]);
+        let of = |endpoints: Value| only_node(&[parse(json!({ "endpoints": endpoints })).unwrap()]);
         assert_eq!(of(json!([on("a", true), on("a", true), on("b", false)])).as_deref(), Some("a"));
         assert_eq!(of(json!(null)).as_deref(), Some(""));
         assert_eq!(of(json!([on("a", true), on("b", true)])), None);

@@ -7,6 +7,7 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use http::Method;
+use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::Client;
 use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
 use muster_state::{ClusterId, NodeId, command::RecordProbe, maintenance::probe::ProbePod};
@@ -19,7 +20,7 @@ use crate::kubernetes::{
     access::{self, Identity},
     cluster_change_filter,
     error::LinkError,
-    http_calls::{find, list, percent_encode, send, text},
+    http_calls::{get, list, or_empty, percent_encode, send},
 };
 
 /// The polling interval while a probe Pod is needed.
@@ -68,19 +69,18 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
     }
 }
 
-fn is_pod_of(object: &Value, probe: &ProbePod) -> bool {
-    pod::node_name(object) == probe.node_name
-        && text(&object["metadata"]["labels"][PROBE_LABEL]) == probe.id.to_string()
+fn is_pod_of(object: &Pod, probe: &ProbePod) -> bool {
+    pod::node_name(object) == probe.node_name && pod::label(object, PROBE_LABEL) == probe.id.to_string()
 }
 
 /// Deletes the probe Pods that are not `wanted`, and returns the others.
-async fn prune(client: &Client, wanted: &[ProbePod]) -> Result<Vec<Value>, LinkError> {
+async fn prune(client: &Client, wanted: &[ProbePod]) -> Result<Vec<Pod>, LinkError> {
     let (path, label) = (format!("/api/v1/namespaces/{PROBE_NAMESPACE}/pods"), percent_encode(PROBE_LABEL));
-    let all = list(client, &format!("{path}?labelSelector={label}&{}", pod::CACHED)).await?;
+    let all = list::<Pod>(client, &format!("{path}?labelSelector={label}&{}", pod::CACHED)).await?;
     let (kept, stale): (Vec<_>, Vec<_>) =
         all.into_iter().partition(|it| wanted.iter().any(|probe| is_pod_of(it, probe)));
-    for object in stale {
-        let (name, uid) = (text(&object["metadata"]["name"]), &object["metadata"]["uid"]);
+    for object in &stale {
+        let (name, uid) = (or_empty(&object.metadata.name), &object.metadata.uid);
         let options = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid } });
         send(client, Method::DELETE, &format!("{path}/{name}"), &options).await?;
     }
@@ -92,14 +92,14 @@ async fn advance(
     client: &Client,
     (server, id): (&Server, &ClusterId),
     wanted: &[ProbePod],
-    pods: &[Value],
+    pods: &[Pod],
     attempts: &mut BTreeMap<(NodeId, u64), Attempts>,
 ) -> Result<(), LinkError> {
     for probe in wanted {
         let new = || Attempts { since: Instant::now(), created: None };
         let own = attempts.entry((probe.node.clone(), probe.id)).or_insert_with(new);
         let status = match pods.iter().find(|object| is_pod_of(object, probe)) {
-            Some(object) => ProbeStatus::of(object),
+            Some(object) => ProbeStatus::of(&json!({ "status": object.status })),
             None if own.created.is_some_and(|at| at.elapsed() < CREATE_INTERVAL) => continue,
             None => {
                 own.created = Some(Instant::now());
@@ -124,12 +124,12 @@ async fn advance(
 
 /// Creates a probe Pod. The status is `Failed` if authorisation or admission refuses it.
 async fn create(client: &Client, server: &Server, id: &ClusterId, probe: &ProbePod) -> Result<ProbeStatus, LinkError> {
-    let node = find(client, &format!("/api/v1/nodes/{}", probe.node_name)).await?;
+    let node = get::<Node>(client, &format!("/api/v1/nodes/{}", probe.node_name)).await?;
     let Some(node) = node else { return Ok(ProbeStatus::Failed("the Node does not exist".to_owned())) };
     let cluster = server.store.read(|state| state.clusters.get(id).cloned().map(Box::new)).ok_or(LinkError::Absent)?;
     let creator = Box::pin(access::connect(server, &cluster, Identity::Administrator("creating a probe Pod"))).await?;
     let path = format!("/api/v1/namespaces/{PROBE_NAMESPACE}/pods");
-    let answer = send(&creator, Method::POST, &path, &manifest(probe, &node["metadata"]["uid"])).await?;
+    let answer = send(&creator, Method::POST, &path, &manifest(probe, node.metadata.uid.as_deref())).await?;
     Ok(match answer.code {
         _ if answer.is_ok() => ProbeStatus::of(&answer.body),
         400 | 403 | 422 => ProbeStatus::Failed(answer.message()),
@@ -139,7 +139,7 @@ async fn create(client: &Client, server: &Server, id: &ClusterId, probe: &ProbeP
 
 /// Builds a Pod that meets the `restricted` Pod Security Standard, and runs on a cordoned Node. The
 /// Node is its controller, so that it blocks no drain and is deleted with the Node.
-fn manifest(probe: &ProbePod, node_uid: &Value) -> Value {
+fn manifest(probe: &ProbePod, node_uid: Option<&str>) -> Value {
     let owner =
         json!({ "apiVersion": "v1", "kind": "Node", "name": probe.node_name, "uid": node_uid, "controller": true });
     json!({

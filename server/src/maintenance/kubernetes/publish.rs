@@ -9,7 +9,11 @@ mod endpoint;
 use std::{convert::Infallible, time::Duration};
 
 use http::Method;
-use kube::Client;
+use k8s_openapi::api::{
+    apps::v1::DaemonSet,
+    core::v1::{self, ContainerStatus, Pod},
+};
+use kube::{Client, ResourceExt as _};
 use muster_cluster::{
     claim,
     configuration::{
@@ -33,12 +37,13 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::time::{Instant, sleep, timeout_at};
 
+use super::pod;
 use crate::context::Server;
 use crate::kubernetes::{
     access::{self, Identity},
     cluster_change_filter,
     error::LinkError,
-    http_calls::{find, items, list, node_rows, raw, send, text},
+    http_calls::{count, get, list, node_rows, or_empty, raw, send},
 };
 
 /// The interval between checks of the ConfigMaps for manual edits.
@@ -91,8 +96,8 @@ struct ProxyRestart {
     data_sha256: String,
     /// The previous `data` of kube-proxy's ConfigMap.
     previous_data: Value,
-    /// The previous value of the Pods' [`MARKER`] label, or null.
-    previous_label: Value,
+    /// The previous value of the Pods' [`MARKER`] label.
+    previous_label: Option<String>,
     previous_min_ready_seconds: u64,
     /// The error with which kube-proxy crashed, if any. If it is set, the previous ConfigMap has
     /// been restored.
@@ -107,12 +112,12 @@ impl ProxyRestart {
     }
 
     /// Reads the last restart from kube-proxy's ConfigMap.
-    fn last(object: &Value) -> Option<Self> {
-        serde_json::from_str(text(&object["metadata"]["annotations"][MARKER])).ok()
+    fn last(object: &v1::ConfigMap) -> Option<Self> {
+        serde_json::from_str(object.annotations().get(MARKER)?).ok()
     }
 
     /// Reads the restart of the rollout pass `run` from kube-proxy's ConfigMap.
-    fn from_config_map(object: &Value, run: &str) -> Option<Self> {
+    fn from_config_map(object: &v1::ConfigMap, run: &str) -> Option<Self> {
         Self::last(object).filter(|restart| restart.run == run)
     }
 }
@@ -136,23 +141,27 @@ impl ConfigMap {
         format!("/api/v1/namespaces/kube-system/configmaps/{}", self.name)
     }
 
-    fn document(&self, object: &Value) -> Result<muster_cluster::document::Document, muster_cluster::Fault> {
-        muster_kubeadm::live_document::parse(self.key, text(&object["data"][self.key]))
+    async fn read(&self, client: &Client) -> Result<Option<Box<v1::ConfigMap>>, LinkError> {
+        get(client, &self.path()).await
+    }
+
+    fn document(&self, object: &v1::ConfigMap) -> Result<muster_cluster::document::Document, muster_cluster::Fault> {
+        muster_kubeadm::live_document::parse(self.key, entry(object, self.key).unwrap_or_default())
     }
 
     /// Returns the manual edits in the ConfigMap `object`. A document that cannot be compared counts
     /// as one edit, whose name gives the reason.
-    fn drift(&self, object: &Value, settings: &Settings) -> Vec<Difference> {
+    fn drift(&self, object: &v1::ConfigMap, settings: &Settings) -> Vec<Difference> {
         match self.document(object) {
             Ok(live) => config_map::drift(self.component, &live, (self.fields)(settings)),
-            Err(_) if object["data"][self.key].is_null() => Vec::new(),
+            Err(_) if entry(object, self.key).is_none() => Vec::new(),
             Err(fault) => vec![Difference::of_unreadable(self.component, &fault)],
         }
     }
 
     /// Returns the ConfigMap's document with `change` applied, or `None` if it is already up to
     /// date.
-    fn changed(&self, object: &Value, change: &ConfigMapChange) -> Result<Option<String>, Interruption> {
+    fn changed(&self, object: &v1::ConfigMap, change: &ConfigMapChange) -> Result<Option<String>, Interruption> {
         let unreadable = || Interruption::Failed(format!("ConfigMap {} has no valid {}", self.name, self.key));
         let document =
             self.document(object).map_err(|fault| Interruption::Failed(format!("ConfigMap {}: {fault}", self.name)))?;
@@ -166,11 +175,11 @@ impl ConfigMap {
     async fn write(
         &self,
         client: &Client,
-        object: &Value,
+        object: &v1::ConfigMap,
         data: &Value,
         restart: Option<&ProxyRestart>,
     ) -> Result<(), Interruption> {
-        let mut metadata = json!({ "resourceVersion": object["metadata"]["resourceVersion"] });
+        let mut metadata = json!({ "resourceVersion": object.metadata.resource_version });
         if let Some(restart) = restart {
             metadata["annotations"] = json!({ MARKER: json!(restart).to_string() });
         }
@@ -251,7 +260,7 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
         if change.previous.is_empty() && !change.overwrite && (switch.is_none() || map.component != PROXY.component) {
             continue;
         }
-        match (find(client, &map.path()).await?, map.component) {
+        match (map.read(client).await?, map.component) {
             // The cluster's network plugin replaces kube-proxy.
             (None, Component::ProxyConfig) => {}
             (None, _) => return Err(Interruption::Failed(format!("ConfigMap {} does not exist", map.name))),
@@ -276,30 +285,32 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
 /// holds the new settings if they change the control plane endpoint.
 async fn restart_proxy(
     client: &Client,
-    object: &Value,
+    object: &v1::ConfigMap,
     change: &ConfigMapChange,
     switch: Option<&Settings>,
     run: String,
 ) -> Result<(), Interruption> {
-    let set = find(client, DAEMON_SET).await?.unwrap_or_default();
-    let label = &set["spec"]["template"]["metadata"]["labels"][MARKER];
-    let update = async |label: &Value, min_ready: u64| update_daemon_set(client, label, min_ready).await;
-    let (min_ready, waiting) =
-        (number(&set["spec"]["minReadySeconds"]), |what: &str| Interruption::Waiting(what.into()));
+    let set = get::<DaemonSet>(client, DAEMON_SET).await?;
+    let label = set.as_deref().and_then(marker);
+    let min_ready = count(set.as_ref().and_then(|it| it.spec.as_ref()?.min_ready_seconds));
+    let waiting = |what: &str| Interruption::Waiting(what.into());
     let Some(mut restart) = ProxyRestart::from_config_map(object, &run) else {
-        let mut data = object["data"].clone();
+        let previous_data = json!(object.data);
+        let mut data = previous_data.clone();
         PROXY.changed(object, change)?.into_iter().for_each(|document| data[PROXY.key] = document.into());
         switch.map_or(Ok(()), |settings| endpoint::switch_proxy(&mut data, settings))?;
         let data_sha256 = hex::encode(Sha256::digest(data.to_string()));
         let has_completed = |last: ProxyRestart| {
-            last.data_sha256 == data_sha256 && *label == last.run && last.previous_min_ready_seconds == min_ready
+            last.data_sha256 == data_sha256
+                && label == Some(last.run.as_str())
+                && last.previous_min_ready_seconds == min_ready
         };
-        if data == object["data"]
+        if data == previous_data
             && (change.previous.is_empty() || ProxyRestart::last(object).is_some_and(has_completed))
         {
             return Ok(());
         }
-        let (previous_data, previous_label, failure) = (object["data"].clone(), label.clone(), String::new());
+        let (previous_label, failure) = (label.map(str::to_owned), String::new());
         let restart = ProxyRestart {
             run,
             data_sha256,
@@ -311,13 +322,12 @@ async fn restart_proxy(
         PROXY.write(client, object, &data, Some(&restart)).await?;
         return Err(waiting("kube-proxy's ConfigMap is updated"));
     };
-    if set.is_null() {
-        return Ok(());
-    } else if !restart.failure.is_empty() {
-        update(&restart.previous_label, restart.previous_min_ready_seconds).await?;
+    let Some(set) = set.as_deref() else { return Ok(()) };
+    if !restart.failure.is_empty() {
+        update_daemon_set(client, restart.previous_label.as_deref(), restart.previous_min_ready_seconds).await?;
         return Err(Interruption::Failed(format!("kube-proxy's configuration was rolled back: {}", restart.failure)));
-    } else if *label != run {
-        update(&json!(run), min_ready.max(CANARY_SECONDS)).await?;
+    } else if label != Some(run.as_str()) {
+        update_daemon_set(client, Some(run.as_str()), min_ready.max(CANARY_SECONDS)).await?;
         return Err(waiting("kube-proxy is restarting"));
     }
     if let Some(failure) = crash(client, &run).await? {
@@ -325,15 +335,14 @@ async fn restart_proxy(
         PROXY.write(client, object, &restart.previous_data, Some(&restart)).await?;
         return Err(waiting("kube-proxy is being rolled back"));
     }
-    let [desired, updated, available] = ["desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable"]
-        .map(|field| number(&set["status"][field]));
-    let is_observed = set["status"]["observedGeneration"] == set["metadata"]["generation"];
+    let [desired, updated, available] = pod_counts(set);
+    let is_observed = set.status.as_ref().and_then(|it| it.observed_generation) == set.metadata.generation;
     let is_complete = updated == desired && available == desired;
     let down = if is_complete { Vec::new() } else { nodes_down(client).await? };
     // The DaemonSet controller updates the Pod of a Node that is not Ready when the Node returns.
-    let is_done = is_observed && (is_complete || are_ready_nodes_updated(client, &run, &down, &set).await?);
+    let is_done = is_observed && (is_complete || are_ready_nodes_updated(client, &run, &down, set).await?);
     if is_observed && (is_done || updated > 1) && min_ready != restart.previous_min_ready_seconds {
-        update(label, restart.previous_min_ready_seconds).await?;
+        update_daemon_set(client, label, restart.previous_min_ready_seconds).await?;
     }
     let progress = format!("kube-proxy is restarting: {updated} of {desired} Pods updated, {available} available");
     match down.first() {
@@ -351,24 +360,36 @@ async fn nodes_down(client: &Client) -> Result<Vec<String>, LinkError> {
 }
 
 /// Checks whether only the Nodes in `down` lack an updated and available Pod of the DaemonSet `set`.
-async fn are_ready_nodes_updated(client: &Client, run: &str, down: &[String], set: &Value) -> Result<bool, LinkError> {
+async fn are_ready_nodes_updated(
+    client: &Client,
+    run: &str,
+    down: &[String],
+    set: &DaemonSet,
+) -> Result<bool, LinkError> {
     if down.is_empty() {
         return Ok(false);
     }
-    let pods = list(client, &format!("{PODS}?labelSelector=k8s-app%3Dkube-proxy&limit=100")).await?;
-    let up: Vec<&Value> = pods.iter().filter(|pod| !down.iter().any(|node| pod["spec"]["nodeName"] == *node)).collect();
-    let is_updated = |pod: &&Value| {
-        pod["metadata"]["labels"][MARKER] == run
-            && items(&pod["status"]["conditions"]).iter().any(|it| it["type"] == "Ready" && it["status"] == "True")
-    };
-    let status = &set["status"];
-    Ok(pods.len() as u64 >= number(&status["desiredNumberScheduled"])
-        && (1..=number(&status["numberAvailable"])).contains(&(up.len() as u64))
-        && up.iter().all(is_updated))
+    let pods = list::<Pod>(client, &format!("{PODS}?labelSelector=k8s-app%3Dkube-proxy&limit=100")).await?;
+    let up: Vec<&Pod> = pods.iter().filter(|it| !down.iter().any(|node| pod::node_name(it) == node.as_str())).collect();
+    let [desired, _, available] = pod_counts(set);
+    Ok(pods.len() as u64 >= desired
+        && (1..=available).contains(&(up.len() as u64))
+        && up.iter().all(|it| pod::label(it, MARKER) == run && pod::has_ready_condition(it)))
+}
+
+/// Returns the numbers of desired, updated and available Pods.
+fn pod_counts(set: &DaemonSet) -> [u64; 3] {
+    let status = set.status.clone().unwrap_or_default();
+    [Some(status.desired_number_scheduled), status.updated_number_scheduled, status.number_available].map(count)
+}
+
+/// Returns the [`MARKER`] label of the Pod template.
+fn marker(set: &DaemonSet) -> Option<&str> {
+    set.spec.as_ref()?.template.metadata.as_ref()?.labels.as_ref()?.get(MARKER).map(String::as_str)
 }
 
 /// Sets the [`MARKER`] label of kube-proxy's Pods, which restarts them, and `minReadySeconds`.
-async fn update_daemon_set(client: &Client, label: &Value, min_ready: u64) -> Result<(), Interruption> {
+async fn update_daemon_set(client: &Client, label: Option<&str>, min_ready: u64) -> Result<(), Interruption> {
     let template = json!({ "metadata": { "labels": { MARKER: label } } });
     patch(client, DAEMON_SET, &json!({ "spec": { "minReadySeconds": min_ready, "template": template } })).await
 }
@@ -381,10 +402,10 @@ async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -
         (rollout.publication != Publication::Done).then(|| (Box::new(cluster.clone()), ProxyRestart::id(rollout)))
     };
     let Some((cluster, run)) = server.store.read(cancelled) else { return Ok(()) };
-    let object = find(client, &PROXY.path()).await?.unwrap_or_default();
+    let Some(object) = PROXY.read(client).await? else { return Ok(()) };
     let Some(mut restart) = ProxyRestart::from_config_map(&object, &run) else { return Ok(()) };
-    let set = find(client, DAEMON_SET).await?.unwrap_or_default();
-    let is_restarting = set["spec"]["template"]["metadata"]["labels"][MARKER] == run;
+    let set = get::<DaemonSet>(client, DAEMON_SET).await?;
+    let is_restarting = set.as_deref().and_then(marker) == Some(run.as_str());
     if !restart.failure.is_empty() && !is_restarting {
         return Ok(());
     }
@@ -394,7 +415,7 @@ async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -
         PROXY.write(&client, &object, &restart.previous_data, Some(&restart)).await?;
     }
     if is_restarting {
-        update_daemon_set(&client, &restart.previous_label, restart.previous_min_ready_seconds).await?;
+        update_daemon_set(&client, restart.previous_label.as_deref(), restart.previous_min_ready_seconds).await?;
     }
     Ok(())
 }
@@ -402,22 +423,22 @@ async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -
 /// Returns the error of a restarted kube-proxy Pod that has crashed twice, if there is one.
 async fn crash(client: &Client, run: &str) -> Result<Option<String>, LinkError> {
     let selector = format!("k8s-app%3Dkube-proxy,{}%3D{run}", MARKER.replace('/', "%2F"));
-    let pods = list(client, &format!("{PODS}?labelSelector={selector}&limit=100")).await?;
-    let has_crashed_twice =
-        |status: &Value| number(&status["restartCount"]) + u64::from(status["state"]["running"].is_null()) >= 2;
-    let Some(pod) = pods.iter().find(|pod| items(&pod["status"]["containerStatuses"]).iter().any(has_crashed_twice))
-    else {
+    let pods = list::<Pod>(client, &format!("{PODS}?labelSelector={selector}&limit=100")).await?;
+    let has_crashed_twice = |status: &ContainerStatus| {
+        count(status.restart_count) + u64::from(status.state.as_ref().is_none_or(|it| it.running.is_none())) >= 2
+    };
+    let Some(crashed) = pods.iter().find(|it| pod::container_statuses(it).iter().any(has_crashed_twice)) else {
         return Ok(None);
     };
-    let (name, node) = (claim::word(text(&pod["metadata"]["name"])), claim::word(text(&pod["spec"]["nodeName"])));
+    let (name, node) = (claim::word(or_empty(&crashed.metadata.name)), claim::word(pod::node_name(crashed)));
     // The log is unavailable if the API server cannot reach the kubelet.
     let log = raw(client, Method::GET, &format!("{PODS}/{name}/log?tailLines=1&limitBytes=400"), None).await;
     let error = log.map_or_else(|_| "its log is unavailable".to_owned(), |line| line.trim().to_owned());
     Ok(Some(format!("Pod {name} on {node} crashed twice: {error}")))
 }
 
-fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_default()
+fn entry<'a>(object: &'a v1::ConfigMap, key: &str) -> Option<&'a str> {
+    object.data.as_ref()?.get(key).map(String::as_str)
 }
 
 async fn patch(client: &Client, path: &str, body: &Value) -> Result<(), Interruption> {
@@ -437,7 +458,7 @@ async fn check_drift(client: &Client, server: &Server, id: &ClusterId) -> Result
     let Some(((generation, settings), before)) = server.store.read(stored) else { return Ok(()) };
     let mut drift = Vec::new();
     for map in [KUBEADM, KUBELET, PROXY] {
-        match find(client, &map.path()).await {
+        match map.read(client).await {
             Ok(object) => drift.extend(object.iter().flat_map(|object| map.drift(object, &settings))),
             Err(error) => {
                 tracing::debug!(cluster = %id, err = %error, "failed to read ConfigMap {}", map.name);

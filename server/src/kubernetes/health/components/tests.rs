@@ -4,21 +4,24 @@ use serde_json::json;
 use super::*;
 use crate::kubernetes::{
     health::tests::{mk_cluster, summary},
+    http_calls::parse,
     nodes::CachedNode,
 };
 
 /// Returns a ready mirror Pod on `cp1`.
 pub(in crate::kubernetes::health) fn mk_pod(component: &str, command: &[&str]) -> StaticPod {
-    StaticPod::from_object(&json!({
+    let pod = json!({
         "metadata": { "labels": { "component": component } },
         "spec": { "nodeName": "cp1", "containers": [{ "command": command }] },
         "status": { "conditions": [{ "type": "Ready", "status": "True" }] },
-    }))
+    });
+    StaticPod::from_object(&parse(pod).unwrap())
 }
 
 /// Evaluates the scheduler's Lease at 01:00:00 on this server's clock.
 fn scheduler(components: &mut Components, cluster: &Cluster, renewed: Option<&str>) -> String {
     let lease = renewed.map(|time| json!({ "spec": { "renewTime": format!("1970-01-01T{time}.000000Z") } }));
+    let lease = lease.map(|it| parse::<coordination::Lease>(it).unwrap());
     summary(&components.lease_condition(&mk_cluster().0, cluster, ELECTED[1], lease.as_ref(), 3_600_000))
 }
 
@@ -81,7 +84,10 @@ fn nodes_ready_condition_is_false_if_a_node_is_missing_or_not_ready() {
 
 #[test]
 fn dns_is_unhealthy_without_a_ready_endpoint_unless_it_was_never_installed() {
-    let slices = |ready| [json!({ "endpoints": [{ "nodeName": "w1", "conditions": { "ready": ready } }] })];
+    let slices = |ready: bool| {
+        let endpoint = json!({ "nodeName": "w1", "conditions": { "ready": ready } });
+        [parse::<EndpointSlice>(json!({ "endpoints": [endpoint] })).unwrap()]
+    };
     let (mut cluster, mut components) = (mk_cluster().1, Components::default());
     assert_eq!(summary(&components.update_dns_condition(&cluster, &[])), "False Starting");
     // An API outage must not reset whether DNS is starting or was present before.

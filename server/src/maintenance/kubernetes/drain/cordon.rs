@@ -1,60 +1,65 @@
 //! Determines who owns a Node's cordon, and builds the patch that sets or removes Muster's cordon.
 //! Performs no I/O.
 
+use k8s_openapi::{
+    api::core::v1::Node,
+    apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta, Time},
+};
 use muster_cluster::maintenance::drain::CORDONED_BY;
 use serde_json::{Value, json};
 
-use crate::kubernetes::http_calls::{items, text};
+use crate::kubernetes::http_calls::or_empty;
 
 /// The field manager name under which Muster's cordon appears in `managedFields`.
 pub(super) const MANAGER: &str = "muster-drain";
 
-pub(super) fn is_cordoned(node: &Value) -> bool {
-    node["spec"]["unschedulable"] == true
+pub(super) fn is_cordoned(node: &Node) -> bool {
+    node.spec.as_ref().is_some_and(|spec| spec.unschedulable == Some(true))
 }
 
-fn is_marked(node: &Value) -> bool {
-    node["metadata"]["annotations"][CORDONED_BY].is_string()
+fn is_marked(node: &ObjectMeta) -> bool {
+    node.annotations.as_ref().is_some_and(|all| all.contains_key(CORDONED_BY))
 }
 
 /// Returns the `managedFields` entries that own `spec.unschedulable`.
-fn setters(node: &Value) -> impl Iterator<Item = &Value> {
-    let entries = items(&node["metadata"]["managedFields"]).iter();
-    entries.filter(|entry| entry["fieldsV1"]["f:spec"]["f:unschedulable"].is_object())
+fn setters(node: &ObjectMeta) -> impl Iterator<Item = &ManagedFieldsEntry> {
+    let entries = node.managed_fields.iter().flatten();
+    entries.filter(|entry| entry.fields_v1.as_ref().is_some_and(|it| it.0["f:spec"]["f:unschedulable"].is_object()))
 }
 
 /// Checks whether Muster set a Node's cordon. The annotation alone is not enough, because it
 /// remains if someone else uncordons the Node and cordons it again.
-pub(super) fn is_owned_by_muster(node: &Value) -> bool {
-    is_marked(node) && setters(node).all(|entry| entry["manager"] == MANAGER)
+pub(super) fn is_owned_by_muster(node: &ObjectMeta) -> bool {
+    is_marked(node) && setters(node).all(|entry| or_empty(&entry.manager) == MANAGER)
 }
 
-/// Returns the RFC 3339 time at which the Node was cordoned, or an empty string if it is unknown.
-pub(super) fn since(node: &Value) -> &str {
-    setters(node).map(|entry| text(&entry["time"])).max().unwrap_or_default()
+/// Returns the time at which the Node was cordoned, if it is known.
+pub(super) fn since(node: &Node) -> Option<&Time> {
+    setters(&node.metadata).filter_map(|entry| entry.time.as_ref()).max()
 }
 
 /// Builds the merge patch that cordons a Node with the reason `why`, or removes Muster's cordon if
 /// `why` is `None`. Returns `None` if no change is needed. The patch is conditional on the Node's
 /// resourceVersion.
-pub(super) fn patch(node: &Value, why: Option<&str>) -> Option<Value> {
-    let is_ours = is_cordoned(node) && is_owned_by_muster(node);
+pub(super) fn patch(node: &Node, why: Option<&str>) -> Option<Value> {
+    let is_ours = is_cordoned(node) && is_owned_by_muster(&node.metadata);
     let (mark, spec) = match why {
         Some(why) if !is_cordoned(node) => (json!(why), json!({ "unschedulable": true })),
         Some(_) if is_ours => return None,
         None if is_ours => (Value::Null, json!({ "unschedulable": null })),
-        _ if is_marked(node) => (Value::Null, json!({})),
+        _ if is_marked(&node.metadata) => (Value::Null, json!({})),
         _ => return None,
     };
-    let version = &node["metadata"]["resourceVersion"];
+    let version = &node.metadata.resource_version;
     Some(json!({ "metadata": { "resourceVersion": version, "annotations": { CORDONED_BY: mark } }, "spec": spec }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kubernetes::http_calls::parse;
 
-    fn mk_node(cordoned_by: Option<&str>, is_marked: bool) -> Value {
+    fn mk_node(cordoned_by: Option<&str>, is_marked: bool) -> Node {
         let mut node = json!({ "metadata": { "resourceVersion": "7" } });
         if let Some(manager) = cordoned_by {
             node["spec"]["unschedulable"] = true.into();
@@ -64,7 +69,7 @@ mod tests {
         if is_marked {
             node["metadata"]["annotations"][CORDONED_BY] = "earlier".into();
         }
-        node
+        parse(node).unwrap()
     }
 
     fn mk_patch(mark: Value, spec: Value) -> Option<Value> {

@@ -1,12 +1,13 @@
 //! Decides which Pods a drain evicts, and describes why a Pod still blocks it. Performs no I/O.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
+use k8s_openapi::api::core::v1::{Node, Pod};
+use kube::ResourceExt as _;
 use muster_cluster::maintenance::drain::{DrainOptions, Obstacle};
-use serde_json::Value;
 
 use super::cordon;
-use crate::kubernetes::http_calls::{JsonResponse, full_name, items, text};
+use crate::kubernetes::http_calls::{JsonResponse, full_name, since_epoch};
 use crate::maintenance::kubernetes::pod;
 
 /// The time after a cordon during which the scheduler may still place a Pod on the Node.
@@ -99,27 +100,26 @@ impl BlockReason {
 }
 
 /// Checks whether drains always ignore this Pod, whatever their options.
-pub(crate) fn is_never_evicted(pod: &Value) -> bool {
-    pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string()
-        || matches!(text(&pod["status"]["phase"]), "Succeeded" | "Failed")
-        || pod::controller(pod).is_some_and(|owner| owner["kind"] == "DaemonSet")
+pub(crate) fn is_never_evicted(pod: &Pod) -> bool {
+    pod.annotations().contains_key("kubernetes.io/config.mirror")
+        || matches!(pod::phase(pod), "Succeeded" | "Failed")
+        || pod::controller(pod).is_some_and(|owner| owner.kind == "DaemonSet")
 }
 
 /// Decides what a drain with `options` does with `pod` on the cordoned `node`.
-pub(super) fn drain_action(pod: &Value, node: &Value, options: &DrainOptions, now_ms: u64) -> DrainAction {
-    let metadata = &pod["metadata"];
-    let is_selected = options.pod_selector.as_ref().is_none_or(|selector| selector.matches(&metadata["labels"]));
+pub(super) fn drain_action(pod: &Pod, node: &Node, options: &DrainOptions, now_ms: u64) -> DrainAction {
+    let is_selected = options.pod_selector.as_ref().is_none_or(|selector| selector.matches(pod.labels()));
     let wait_limit = options.skip_wait_for_delete_timeout.filter(|limit| limit.0 > 0);
     let is_overdue = wait_limit.is_some_and(|limit| pod::is_overdue(pod, Duration::from_secs(limit.0.into()), now_ms));
     if options.skip == Some(true) || !is_selected || is_overdue || is_never_evicted(pod) {
         return DrainAction::Ignore;
     }
-    if let Some(end) = metadata["deletionTimestamp"].as_str() {
-        let conditions = items(&node["status"]["conditions"]);
-        let is_unreachable = conditions.iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown");
+    if let Some(end) = &pod.metadata.deletion_timestamp {
+        let mut conditions = node.status.iter().flat_map(|status| status.conditions.iter().flatten());
+        let is_unreachable = conditions.any(|it| it.type_ == "Ready" && it.status == "Unknown");
         return match (pod::is_stuck(pod, now_ms), is_unreachable) {
             (false, _) => DrainAction::Blocked(BlockReason::Terminating),
-            (true, false) => DrainAction::Blocked(BlockReason::Stuck(end.to_owned())),
+            (true, false) => DrainAction::Blocked(BlockReason::Stuck(end.0.to_string())),
             // Only the kubelet can confirm that a Pod has terminated, and this kubelet is
             // unreachable.
             (true, true) => DrainAction::Ignore,
@@ -127,8 +127,8 @@ pub(super) fn drain_action(pod: &Value, node: &Value, options: &DrainOptions, no
     }
     // A Pod that tolerates the cordon or sets `nodeName` is recreated on this Node after each
     // eviction.
-    let (time, now) = (|text| humantime::parse_rfc3339(text).ok(), UNIX_EPOCH + Duration::from_millis(now_ms));
-    let times = time(cordon::since(node)).zip(time(text(&metadata["creationTimestamp"])));
+    let [since, created] = [cordon::since(node), pod.metadata.creation_timestamp.as_ref()].map(|at| since_epoch(at?.0));
+    let (times, now) = (since.zip(created), Duration::from_millis(now_ms));
     let is_successor =
         times.is_some_and(|(since, created)| created >= since + SCHEDULED_WITHIN && now < created + SUCCESSOR_FOR);
     match pod::controller(pod) {
@@ -142,30 +142,30 @@ pub(super) fn drain_action(pod: &Value, node: &Value, options: &DrainOptions, no
 
 /// Describes the DNS replica that must become Ready before `replica` is evicted. There is one only
 /// if `replica` is the last Ready Pod in `all`, and another is expected to become Ready.
-pub(super) fn awaited_dns_replica(replica: &Value, all: &[Value], now_ms: u64) -> Option<String> {
-    let (own, others): (Vec<&Value>, Vec<&Value>) =
-        all.iter().partition(|it| it["metadata"]["name"] == replica["metadata"]["name"]);
+pub(super) fn awaited_dns_replica(replica: &Pod, all: &[Pod], now_ms: u64) -> Option<String> {
+    let (own, others): (Vec<&Pod>, Vec<&Pod>) = all.iter().partition(|it| it.metadata.name == replica.metadata.name);
     if !own.into_iter().any(pod::is_ready) || others.iter().copied().any(pod::is_ready) {
         return None;
     }
-    let (evicted, live): (Vec<&Value>, Vec<&Value>) = others.into_iter().partition(|it| pod::is_terminating(it));
+    let (evicted, live): (Vec<&Pod>, Vec<&Pod>) = others.into_iter().partition(|it| pod::is_terminating(it));
     if let Some(starting) = live.iter().find(|it| !pod::is_unschedulable(it)) {
-        return Some(format!("Pod {}", full_name(starting)));
+        return Some(format!("Pod {}", full_name(&starting.metadata)));
     }
     // If a replica is unschedulable, the replacement of an evicted one would be too.
     let replaced = evicted.into_iter().find(|it| live.is_empty() && !pod::is_stuck(it, now_ms))?;
-    Some(format!("the replacement of Pod {}", full_name(replaced)))
+    Some(format!("the replacement of Pod {}", full_name(&replaced.metadata)))
 }
 
-pub(crate) fn has_empty_dir(pod: &Value) -> bool {
-    items(&pod["spec"]["volumes"]).iter().any(|volume| volume["emptyDir"].is_object())
+pub(crate) fn has_empty_dir(pod: &Pod) -> bool {
+    pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten()).any(|volume| volume.empty_dir.is_some())
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::kubernetes::http_calls::parse;
 
     /// The current time in these tests: 10 minutes after the cordon.
     const NOW_MS: u64 = 1_200_000;
@@ -181,7 +181,8 @@ mod tests {
         let owners = json!([{ "kind": owner, "controller": !owner.is_empty() }]);
         let mut pod = json!({ "metadata": { "creationTimestamp": "1970-01-01T00:10:04Z", "ownerReferences": owners } });
         change(&mut pod);
-        drain_action(&pod, &json!({ "metadata": { "managedFields": [cordon] }, "status": status }), &options, NOW_MS)
+        let node = json!({ "metadata": { "managedFields": [cordon] }, "status": status });
+        drain_action(&parse(pod).unwrap(), &parse(node).unwrap(), &options, NOW_MS)
     }
 
     #[test]
@@ -219,13 +220,14 @@ mod tests {
 
     #[test]
     fn last_ready_dns_replica_is_not_evicted_while_its_replacement_is_starting() {
-        let replica = |name: &str, condition: Value| json!({ "metadata": { "name": name }, "status": { "conditions": [condition] } });
-        let ready = |name| replica(name, json!({ "type": "Ready", "status": "True" }));
-        let evicted = |at: &str| json!({ "metadata": { "name": "c", "deletionTimestamp": at } });
-        let unschedulable = replica("b", json!({ "type": "PodScheduled", "reason": "Unschedulable" }));
-        let is_kept = |others: Vec<Value>| {
-            awaited_dns_replica(&ready("a"), &[vec![ready("a")], others].concat(), NOW_MS).is_some()
+        let replica = |name: &str, condition: Value| {
+            parse::<Pod>(json!({ "metadata": { "name": name }, "status": { "conditions": [condition] } })).unwrap()
         };
+        let ready = |name| replica(name, json!({ "type": "Ready", "status": "True" }));
+        let evicted = |at: &str| parse::<Pod>(json!({ "metadata": { "name": "c", "deletionTimestamp": at } })).unwrap();
+        let unschedulable = replica("b", json!({ "type": "PodScheduled", "reason": "Unschedulable" }));
+        let is_kept =
+            |others: Vec<Pod>| awaited_dns_replica(&ready("a"), &[vec![ready("a")], others].concat(), NOW_MS).is_some();
         assert!(is_kept(vec![replica("b", json!({}))]) && is_kept(vec![evicted("1970-01-01T00:20:00Z")]));
         assert!(!is_kept(vec![]) && !is_kept(vec![ready("b")]) && !is_kept(vec![evicted("1970-01-01T00:01:00Z")]));
         assert!(!is_kept(vec![unschedulable, evicted("1970-01-01T00:20:00Z")]));

@@ -1,7 +1,7 @@
 //! Writes a new control plane endpoint to `kubeadm-config`, `cluster-info` and kube-proxy's
 //! ConfigMap. A write returns [`Interruption::Waiting`], so that the next step reads it back.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD};
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::Client;
 use muster_cluster::configuration::{Settings, config_map::ConfigMapChange};
 use muster_kubeadm::{
@@ -12,8 +12,8 @@ use muster_kubeadm::{
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use super::{Interruption, KUBEADM, patch};
-use crate::kubernetes::http_calls::{find, for_each, text};
+use super::{Interruption, KUBEADM, entry, patch};
+use crate::kubernetes::http_calls::{for_each, get, text};
 
 /// The key of the kubeconfig in kube-proxy's ConfigMap.
 const PROXY_KUBECONFIG: &str = "kubeconfig.conf";
@@ -39,7 +39,7 @@ pub(super) fn switch_proxy(data: &mut Value, settings: &Settings) -> Result<(), 
 /// Sets `controlPlaneEndpoint` in `kubeadm-config`, also if the cluster had none.
 pub(super) async fn update_kubeadm_config(client: &Client, endpoint: &str) -> Result<(), Interruption> {
     let missing = || Interruption::Failed(format!("ConfigMap {} does not exist", KUBEADM.name));
-    let object = find(client, &KUBEADM.path()).await?.ok_or_else(missing)?;
+    let object = KUBEADM.read(client).await?.ok_or_else(missing)?;
     let desired = json!({ "controlPlaneEndpoint": endpoint });
     let change = ConfigMapChange { previous: vec![Value::Null], desired, overwrite: false };
     let Some(document) = KUBEADM.changed(&object, &change)? else { return Ok(()) };
@@ -53,17 +53,17 @@ pub(super) async fn update_kubeadm_config(client: &Client, endpoint: &str) -> Re
 /// but a `kubeadm join` that reads an outdated signature fails without a retry.
 pub(super) async fn update_cluster_info(client: &Client, endpoint: &str) -> Result<(), Interruption> {
     let path = format!("/api/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/configmaps/{CLUSTER_INFO}");
-    let Some(object) = find(client, &path).await? else { return Ok(()) };
-    let current = text(&object["data"][CLUSTER_INFO_KEY]);
+    let Some(object) = get::<ConfigMap>(client, &path).await? else { return Ok(()) };
+    let current = entry(&object, CLUSTER_INFO_KEY).unwrap_or_default();
     let kubeconfig = with_endpoint(current, endpoint, CLUSTER_INFO)?;
     if kubeconfig == current {
         return Ok(());
     }
     // A signature whose token no longer exists is deleted.
-    let (keys, prefix) = (object["data"].as_object().into_iter().flat_map(|data| data.keys()), jws::data_key(""));
+    let (keys, prefix) = (object.data.iter().flat_map(|data| data.keys()), jws::data_key(""));
     let mut data: serde_json::Map<String, Value> =
         keys.filter(|key| key.starts_with(&prefix)).map(|key| (key.clone(), Value::Null)).collect();
-    for_each(client, TOKENS, |secret| {
+    for_each(client, TOKENS, |secret: &Secret| {
         if let Some(token) = token_of(secret)
             && let Some(signature) = data.get_mut(&jws::data_key(token.id()))
         {
@@ -72,13 +72,13 @@ pub(super) async fn update_cluster_info(client: &Client, endpoint: &str) -> Resu
     })
     .await?;
     data.insert(CLUSTER_INFO_KEY.to_owned(), kubeconfig.into());
-    let metadata = json!({ "resourceVersion": object["metadata"]["resourceVersion"] });
+    let metadata = json!({ "resourceVersion": object.metadata.resource_version });
     patch(client, &path, &json!({ "metadata": metadata, "data": data })).await?;
     Err(Interruption::Waiting(format!("{CLUSTER_INFO} is updated to {endpoint}")))
 }
 
-fn token_of(secret: &Value) -> Option<BootstrapToken> {
-    let field =
-        |name: &str| Some(Zeroizing::new(String::from_utf8(STANDARD.decode(text(&secret["data"][name])).ok()?).ok()?));
-    BootstrapToken::parse(&Zeroizing::new(format!("{}.{}", *field("token-id")?, *field("token-secret")?))).ok()
+fn token_of(secret: &Secret) -> Option<BootstrapToken> {
+    let [id, key] =
+        ["token-id", "token-secret"].map(|name| std::str::from_utf8(&secret.data.as_ref()?.get(name)?.0).ok());
+    BootstrapToken::parse(&Zeroizing::new(format!("{}.{}", id?, key?))).ok()
 }
