@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 
 use futures_util::future::join_all;
-use kube::Client;
+use kube::{Client, core::PartialObjectMeta};
 use muster_cluster::{claim::word, etcd::DataIdentity};
 use muster_state::{ClusterId, command::ObserveEtcdData};
 use tokio::time::sleep;
@@ -13,7 +13,7 @@ use super::{
     access::{self, Access},
     error::LinkError,
     health,
-    http_calls::{find, text},
+    http_calls::{find, parse_list},
     task::Shared,
 };
 use crate::{context::Server, store::ProposeError};
@@ -77,9 +77,9 @@ fn is_mismatch(server: &Server, probe: &ObserveEtcdData) -> bool {
 /// Adds the UID of `kube-system` and the revision to `probe`. Returns `None` if they cannot be read,
 /// for example because an imported kubeconfig lacks the permission.
 async fn read(client: &Client, probe: &ObserveEtcdData) -> Option<ObserveEtcdData> {
-    let list = find(client, KUBE_SYSTEM).await.ok()??;
-    let kube_system_uid = word(list["items"][0]["metadata"]["uid"].as_str()?);
-    let revision = text(&list["metadata"]["resourceVersion"]).parse().ok()?;
+    let (namespaces, list) = parse_list::<PartialObjectMeta>(find(client, KUBE_SYSTEM).await.ok()??).ok()?;
+    let kube_system_uid = word(namespaces.first()?.metadata.uid.as_deref()?);
+    let revision = list.resource_version?.parse().ok()?;
     Some(ObserveEtcdData {
         identity: DataIdentity { kube_system_uid, ..DataIdentity::default() },
         revision,

@@ -1,7 +1,8 @@
 //! Collects the information needed to import a cluster: kubeadm's stored configuration and the
 //! running components.
 
-use kube::Client;
+use k8s_openapi::api::core::v1::{ConfigMap, Service};
+use kube::{Client, core::PartialObjectMeta};
 use muster_kubeadm::{
     cluster_configuration::{CONFIG_MAP, ClusterConfiguration, KEY, NAMESPACE},
     endpoint::Endpoint,
@@ -18,7 +19,7 @@ use serde_json::Value;
 use super::{
     cluster_info,
     error::LinkError,
-    http_calls::{items, object, text, with_timeout},
+    http_calls::{object, or_empty, parse, parse_list, with_timeout},
     route::{Destination, Target},
     transport::Transport,
 };
@@ -94,14 +95,14 @@ async fn absent(client: &Client) -> Vec<&'static str> {
 async fn list_node_roles(client: &Client) -> Result<Vec<(String, Role)>, LinkError> {
     let (mut roles, mut path) = (Vec::new(), NODE_PAGE.to_owned());
     loop {
-        let page = object(client, &path).await?;
-        roles.extend(items(&page["items"]).iter().map(|node| {
-            let is_worker = node["metadata"]["labels"][CONTROL_PLANE_LABEL].is_null();
-            (text(&node["metadata"]["name"]).to_owned(), if is_worker { Role::Worker } else { Role::ControlPlane })
+        let (nodes, list) = parse_list::<PartialObjectMeta>(object(client, &path).await?)?;
+        roles.extend(nodes.iter().map(|node| {
+            let is_worker = node.metadata.labels.as_ref().is_none_or(|all| !all.contains_key(CONTROL_PLANE_LABEL));
+            (or_empty(&node.metadata.name).to_owned(), if is_worker { Role::Worker } else { Role::ControlPlane })
         }));
         // The token is URL-safe base64.
-        let token = text(&page["metadata"]["continue"]);
-        if token.is_empty() || items(&page["items"]).is_empty() || roles.len() > NAMED_NODES_MAX {
+        let token = or_empty(&list.continue_);
+        if token.is_empty() || nodes.is_empty() || roles.len() > NAMED_NODES_MAX {
             return Ok(roles);
         }
         path = format!("{NODE_PAGE}&continue={token}");
@@ -137,13 +138,13 @@ async fn inspect_components(client: &Client, version: String) -> Survey {
             Err(_) => Lookup::Hidden,
         },
         proxy_kubeconfig: proxy.unwrap_or_default(),
-        cluster_info: info["data"]["kubeconfig"].as_str().unwrap_or_default().to_owned(),
+        cluster_info: parse::<ConfigMap>(info).ok().and_then(|it| it.data?.remove("kubeconfig")).unwrap_or_default(),
         nodes: items(&nodes).unwrap_or_default(),
         control_planes: items(&control_planes),
         api_servers: items(&pods).unwrap_or_default(),
         static_pods: items(&static_pods).unwrap_or_default(),
         absent,
-        api_service: service["spec"]["clusterIP"].as_str().and_then(|address| address.parse().ok()),
+        api_service: parse::<Service>(service).ok().and_then(|it| it.spec?.cluster_ip?.parse().ok()),
         signing_keys: keys.filter_map(|key| key["kid"].as_str()).map(str::to_owned).collect(),
         front_proxy_ca: front_proxy.unwrap_or_default(),
         ..Survey::default()
@@ -165,5 +166,6 @@ async fn configuration(client: &Client) -> Result<String, LinkError> {
 /// Returns one entry of a ConfigMap in `kube-system`.
 async fn entry(client: &Client, name: &str, key: &str) -> Result<String, LinkError> {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/{name}");
-    object(client, &path).await?["data"][key].as_str().map(str::to_owned).ok_or(LinkError::Absent)
+    let map: ConfigMap = parse(object(client, &path).await?)?;
+    map.data.and_then(|mut data| data.remove(key)).ok_or(LinkError::Absent)
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use http::Method;
-use kube::Client;
+use kube::{Client, core::PartialObjectMeta};
 use muster_state::{ClusterId, NodeName, State, command::RecordNodeDeletion};
 use serde_json::json;
 use tokio::time::sleep;
@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::{
     cluster_change_filter,
     error::LinkError,
-    http_calls::{find, send},
+    http_calls::{get, send},
 };
 use crate::store::StateStore;
 
@@ -58,17 +58,16 @@ async fn delete(
     name: &NodeName,
 ) -> Result<Option<String>, LinkError> {
     let path = format!("/api/v1/nodes/{name}");
-    let Some(node) = find(client, &path).await? else { return Ok(None) };
+    let Some(node) = get::<PartialObjectMeta>(client, &path).await? else { return Ok(None) };
     // A former leader must not delete the Node of a machine that has joined with this name since. If
     // the name is still listed after the Node was read, its UID is that of the old Node.
     let is_listed = |state: &State| state.clusters.get(id).is_some_and(|it| it.nodes_to_delete.contains(name));
     if !store.linearizable_read(is_listed).await.unwrap_or_default() {
         return Ok(Some("its deletion could not be confirmed with the other servers".to_owned()));
     }
-    let options =
-        json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": node["metadata"]["uid"] } });
+    let options = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": node.metadata.uid } });
     let answer = send(client, Method::DELETE, &path, &options).await?;
-    Ok(find(client, &path).await?.map(|node| match node["metadata"]["finalizers"].as_array() {
+    Ok(get::<PartialObjectMeta>(client, &path).await?.map(|node| match &node.metadata.finalizers {
         _ if !answer.is_ok() => answer.message(),
         Some(finalizers) => format!("it still has the finalizers {}", json!(finalizers)),
         None => "its kubelet has registered it again".to_owned(),

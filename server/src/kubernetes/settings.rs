@@ -4,19 +4,19 @@
 use std::{convert::Infallible, time::Duration};
 
 use http::Method;
-use jiff::Timestamp;
-use kube::Client;
-use muster_cluster::{
-    claim,
-    drift::{Addon, ClusterSettings},
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{
+    Client,
+    core::{ObjectMeta, PartialObjectMeta},
 };
+use muster_cluster::drift::{Addon, ClusterSettings};
 use muster_kubeadm::rbac::{KUBEADM_APPROVAL_BINDINGS, renewals_binding};
 use muster_state::{
     ClusterId,
     command::{RecordDriftCheck, RecordSettings, RecordSurvey},
     record::{Cluster, LinkCondition},
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 use zeroize::Zeroizing;
 
@@ -24,7 +24,7 @@ use super::{
     access::{Identity, connect},
     cluster_change_filter, cluster_info,
     error::LinkError,
-    http_calls::{find, items, raw, text},
+    http_calls::{find, get, or_empty, parse, raw, since_epoch},
     manifests,
 };
 use crate::{clock::now_ms, context::Server, store::StateStore};
@@ -121,10 +121,10 @@ pub(super) async fn delete_bindings(
 ) -> Result<(), LinkError> {
     for name in KUBEADM_APPROVAL_BINDINGS.into_iter().filter(|_| settings.no_approvals) {
         let path = format!("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{name}");
-        let is_restored =
-            |it: &Value| it["metadata"]["annotations"][RESTORED].is_string() && is_recently_created(it, now_ms());
-        if let Some(found) = find(client, &path).await?.filter(|found| !is_restored(found)) {
-            corrected.push(delete(client, &path, "ClusterRoleBinding", &found).await?);
+        let Some(found) = get::<PartialObjectMeta>(client, &path).await? else { continue };
+        let is_restored = found.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(RESTORED));
+        if !is_restored || !is_recently_created(&found.metadata, now_ms()) {
+            corrected.push(delete(client, &path, "ClusterRoleBinding", &found.metadata).await?);
         }
     }
     if settings.closed && cluster_info::close(client).await? {
@@ -134,13 +134,14 @@ pub(super) async fn delete_bindings(
 }
 
 /// Deletes an object, and returns a description of the deletion for an event.
-async fn delete(client: &Client, path: &str, kind: &str, found: &Value) -> Result<String, LinkError> {
+async fn delete(client: &Client, path: &str, kind: &str, found: &ObjectMeta) -> Result<String, LinkError> {
     match raw(client, Method::DELETE, path, None).await {
         Ok(_) | Err(LinkError::Absent) => {}
         Err(other) => return Err(other),
     }
     let name = path.rsplit('/').next().unwrap_or_default();
-    Ok(format!("deleted {kind} {name} (back since {})", claim::word(created(found))))
+    let created = found.creation_timestamp.as_ref().map(|at| at.0.to_string()).unwrap_or_default();
+    Ok(format!("deleted {kind} {name} (back since {created})"))
 }
 
 /// Disables the add-on in `kubeadm-config`, so that upgrades do not install it. Deletes the add-on
@@ -152,8 +153,11 @@ async fn disable_addon(
     corrected: &mut Vec<String>,
 ) -> Result<(), LinkError> {
     let unreadable = || LinkError::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
+    // The untyped object is written back, so that fields from a later Kubernetes version are kept.
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
-    let config = muster_kubeadm::live_document::parse("", text(&map["data"]["ClusterConfiguration"]));
+    let stored = Box::new(parse::<ConfigMap>(map.clone())?);
+    let document = stored.data.as_ref().and_then(|data| data.get("ClusterConfiguration"));
+    let config = muster_kubeadm::live_document::parse("", document.map_or("", String::as_str));
     let mut config = config.map_err(|_| unreadable())?.into_value();
     // With the earlier config versions, kubeadm skips add-ons that are not installed.
     if config[addon.field()]["disabled"] == true || WITHOUT_DISABLED.iter().any(|api| config["apiVersion"] == *api) {
@@ -162,11 +166,12 @@ async fn disable_addon(
     let (kind, plural) =
         if addon == Addon::Proxy { ("DaemonSet", "daemonsets") } else { ("Deployment", "deployments") };
     let path = format!("/apis/apps/v1/namespaces/kube-system/{plural}/{}", addon.name());
-    if let Some(found) = find(client, &path).await? {
-        if !upgraded || !is_recently_created(&found, now_ms()) || !is_installed_by_upgrade(&found, &map) {
+    if let Some(found) = get::<PartialObjectMeta>(client, &path).await? {
+        let found = &found.metadata;
+        if !upgraded || !is_recently_created(found, now_ms()) || !is_installed_by_upgrade(found, &stored.metadata) {
             return Ok(());
         }
-        corrected.push(delete(client, &path, kind, &found).await?);
+        corrected.push(delete(client, &path, kind, found).await?);
     }
     let mut fields = config[addon.field()].as_object().cloned().unwrap_or_default();
     fields.insert("disabled".to_owned(), json!(true));
@@ -201,48 +206,44 @@ pub(super) async fn record_correction(store: &StateStore, id: &ClusterId, set_ag
     Ok(())
 }
 
-fn created(object: &Value) -> &str {
-    text(&object["metadata"]["creationTimestamp"])
-}
-
-fn is_recently_created(object: &Value, now_ms: u64) -> bool {
-    let created_ms = created(object).parse::<Timestamp>().ok().and_then(|at| u64::try_from(at.as_millisecond()).ok());
-    created_ms.is_some_and(|created_ms| now_ms.saturating_sub(created_ms) <= RECENTLY_CREATED_MS)
+fn is_recently_created(object: &ObjectMeta, now_ms: u64) -> bool {
+    let created = object.creation_timestamp.as_ref().and_then(|at| since_epoch(at.0));
+    created.is_some_and(|at| Duration::from_millis(now_ms.saturating_sub(RECENTLY_CREATED_MS)) <= at)
 }
 
 /// Checks whether an upgrade installed this add-on: kubeadm created it after updating
 /// `kubeadm-config`, and no user has modified it.
-fn is_installed_by_upgrade(addon: &Value, config: &Value) -> bool {
-    let is_by = |field: &Value, manager: &str| field["manager"] == manager;
-    let (of_addon, of_config) =
-        (items(&addon["metadata"]["managedFields"]), items(&config["metadata"]["managedFields"]));
-    let upgraded = of_config.iter().find(|field| is_by(field, "kubeadm")).and_then(|field| field["time"].as_str());
-    of_addon.iter().any(|field| is_by(field, "kubeadm"))
-        && of_addon.iter().all(|field| is_by(field, "kubeadm") || is_by(field, "kube-controller-manager"))
-        && upgraded.is_some_and(|upgraded| created(addon) >= upgraded)
+fn is_installed_by_upgrade(addon: &ObjectMeta, config: &ObjectMeta) -> bool {
+    let managers: Vec<&str> = addon.managed_fields.iter().flatten().map(|it| or_empty(&it.manager)).collect();
+    let upgrade = config.managed_fields.iter().flatten().find(|it| or_empty(&it.manager) == "kubeadm");
+    managers.contains(&"kubeadm")
+        && managers.iter().all(|it| matches!(*it, "kubeadm" | "kube-controller-manager"))
+        && upgrade.is_some_and(|it| it.time.is_some() && addon.creation_timestamp >= it.time)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     #[test]
     fn addon_counts_as_recently_created_for_one_hour() {
-        let addon = json!({ "metadata": { "creationTimestamp": "1970-01-02T03:04:05Z" } });
+        let addon: ObjectMeta = parse(json!({ "creationTimestamp": "1970-01-02T03:04:05Z" })).unwrap();
         let created_ms: u64 = (27 * 3600 + 4 * 60 + 5) * 1000;
         assert!(is_recently_created(&addon, created_ms + RECENTLY_CREATED_MS));
         assert!(!is_recently_created(&addon, created_ms + RECENTLY_CREATED_MS + 1000));
-        assert!(!is_recently_created(&json!({}), created_ms));
+        assert!(!is_recently_created(&ObjectMeta::default(), created_ms));
     }
 
     #[test]
     fn addon_is_attributed_to_an_upgrade_only_if_kubeadm_just_created_it_and_nobody_edited_it() {
         let written = json!({ "manager": "kubeadm", "time": "2026-12-01T10:05:00Z" });
-        let config = json!({ "metadata": { "managedFields": [written] } });
+        let config: ObjectMeta = parse(json!({ "managedFields": [written] })).unwrap();
         let is_its = |created: &str, managers: &[&str]| {
             let fields: Vec<Value> = managers.iter().map(|manager| json!({ "manager": manager })).collect();
             is_installed_by_upgrade(
-                &json!({ "metadata": { "creationTimestamp": created, "managedFields": fields } }),
+                &parse(json!({ "creationTimestamp": created, "managedFields": fields })).unwrap(),
                 &config,
             )
         };
