@@ -207,7 +207,9 @@ impl JobKind {
             Self::JoinEtcd | Self::JoinWorker => (JobScope::Join, 20),
             Self::Reset | Self::Adopt => (JobScope::Join, 5),
             // Allows several GB over a slow link, and still ends before the next snapshot is due.
-            Self::TakeSnapshot | Self::PrepareRestore => (JobScope::Cluster, 50),
+            Self::TakeSnapshot => (JobScope::Cluster, 50),
+            // The download does not resume, and a user can cancel the restore.
+            Self::PrepareRestore => (JobScope::Cluster, 6 * 60),
             Self::StopControlPlane | Self::RestartKubelet | Self::DiscardRestore => (JobScope::Cluster, 10),
             // A Node is not Ready until a network plugin is installed, which can take arbitrarily
             // long.

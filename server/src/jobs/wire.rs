@@ -52,7 +52,7 @@ pub fn render(state: &State, job: &Job, now_ms: u64) -> Wire {
 
 #[cfg(test)]
 mod tests {
-    use muster_state::record::{JobKind, Task};
+    use muster_state::record::{JobInput, JobKind};
     use muster_state::testing;
 
     use super::*;
@@ -64,7 +64,7 @@ mod tests {
         let mut job = Job::steps(&node, &[JobKind::ReconcileControlPlane], 0).remove(0);
         let evidence = |job: &Job, minute: u64| render(&state, job, minute * 60_000).evidence;
         assert_eq!(evidence(&job, 30), "", "it has not started");
-        job.input = JobInput::Task(Box::new(Task::ReconcileMachine));
+        job.input = JobInput::Task(JobArgument::None);
         assert_eq!(evidence(&job, 30), "overdue: created 30 min ago; its timeout is 15 min");
         (job.state, job.started_ms) = (JobState::Running, 10 * 60_000);
         assert_eq!(evidence(&job, 25), "");
