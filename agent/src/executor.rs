@@ -13,7 +13,7 @@ use crate::instruction::{JobKind, Key};
 use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::kubeadm::existing_node::CA_FILE;
 use crate::jobs::{Job, JobReporter};
-use crate::preflight::{ControlPlane, JoinProgress, KUBELET_DOWN, Preflight, Requirements};
+use crate::preflight::{ControlPlane, Finding, JoinProgress, KUBELET_DOWN, Preflight, Requirements, kubelet_down};
 use crate::report::{Evidence, JobResult};
 
 /// A simulated machine that runs jobs without invoking kubeadm. For the undocumented methods, see
@@ -115,12 +115,11 @@ impl Executor {
         }
     }
 
-    /// Checks whether the kubelet of a joined machine is down. Cheap enough to call every few
-    /// seconds.
-    pub async fn is_kubelet_down(&self) -> bool {
+    /// Returns the preflight warning about a kubelet that is down. Only then does it read the journal.
+    pub(crate) async fn kubelet_finding(&self) -> Option<Finding> {
         match self {
-            Self::Kubeadm(kubeadm) => kubeadm.is_kubelet_down().await,
-            Self::Simulated(machine) => machine.has_fault(KUBELET_DOWN),
+            Self::Kubeadm(kubeadm) => Box::pin(kubeadm.kubelet_finding()).await,
+            Self::Simulated(machine) => machine.has_fault(KUBELET_DOWN).then(kubelet_down),
         }
     }
 

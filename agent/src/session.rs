@@ -42,7 +42,7 @@ use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::instruction::{self, Key, Payload};
 use crate::jobs::{JOB_EVENT_CAPACITY, JobEvent};
-use crate::preflight::Preflight;
+use crate::preflight::{Finding, Preflight};
 use crate::report::JobResult;
 use crate::settings::Settings;
 use backoff::random_byte;
@@ -77,8 +77,8 @@ pub(super) struct Agent {
 /// The result of one of the session's background tasks.
 enum Event {
     Preflight(Box<Preflight>),
-    /// Whether this node's kubelet is down.
-    KubeletDown(bool),
+    /// The warning about this node's kubelet, if it is down.
+    KubeletDown(Option<Finding>),
     /// The static Pods that have failed a readiness check.
     Unready(Vec<String>),
     Renewed(Result<Identity, String>),
@@ -396,8 +396,8 @@ impl Session {
                 self.on_virtual_ips(statuses);
                 Ok(())
             }
-            Event::KubeletDown(is_down) => {
-                self.on_kubelet(is_down);
+            Event::KubeletDown(down) => {
+                self.on_kubelet(down);
                 Ok(())
             }
             // An installation has begun since the request. The old key stays valid until the new one is used.

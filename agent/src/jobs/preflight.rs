@@ -25,6 +25,13 @@ const PORTS: &[u16] = &[2379, 2380, 6443, 10250, 10257, 10259];
 const KUBEADM_VERSION: &[&str] = &["version", "-o", "short"];
 
 impl Kubeadm {
+    /// Returns a warning with the kubelet's last fatal error, if the kubelet is down.
+    pub(crate) async fn kubelet_finding(&self) -> Option<Finding> {
+        let mut down = self.is_kubelet_down().await.then(kubelet_down)?;
+        down.message += &logs::last_kubelet_error(self.host.as_ref()).await;
+        Some(down)
+    }
+
     /// Runs the preflight checks and returns the report.
     pub async fn preflight(&self, progress: JoinProgress) -> Preflight {
         let _guard = self.checking.lock().await;
@@ -76,10 +83,8 @@ impl Kubeadm {
             report.findings.extend(ca_bundles::finding(host));
             report.findings.extend(Box::pin(reboot::finding(host, &self.reboot_cache)).await);
         }
-        if report.joined && self.is_kubelet_down().await {
-            let mut down = kubelet_down();
-            down.message += &logs::last_kubelet_error(host).await;
-            report.findings.push(down);
+        if report.joined {
+            report.findings.extend(Box::pin(self.kubelet_finding()).await);
         }
         report.virtual_ips = Box::pin(virtual_ip::observe(host)).await;
         // Set last, because the server compares it with its own clock.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Event, Session};
-use crate::preflight::{KUBELET_DOWN, Preflight};
+use crate::preflight::{Finding, KUBELET_DOWN, Preflight};
 
 /// The minimum interval between checks of the kubelet, the Kubernetes binaries and kubeadm's files.
 /// It is slightly shorter than an idle agent's 5-second tick, so that every tick runs a check.
@@ -20,7 +20,7 @@ const CONTROL_PLANE_CHECK_INTERVAL: Duration = Duration::from_secs(9);
 #[derive(Default)]
 pub(super) struct KubeletWatch {
     at: Option<Instant>,
-    was_down: bool,
+    down: Option<Finding>,
     control_plane_at: Option<Instant>,
     stamp: u64,
     /// The hash of the Kubernetes binaries and kubeadm's files when a change to them was last
@@ -32,10 +32,16 @@ impl Session {
     /// Starts the kubelet, control plane and file checks if they are due.
     pub(super) fn check_node(&mut self, now: Instant) {
         let is_due = self.kubelet.at.is_none_or(|at| now >= at + CHECK_INTERVAL);
-        if !(is_due && self.link.is_some() && self.phase.journal().joined && self.phase.is_idle()) {
+        let is_idle = self.phase.is_idle();
+        if !(is_due && self.link.is_some() && self.phase.journal().joined && (is_idle || self.phase.is_rebooting())) {
             return;
         }
         self.kubelet.at = Some(now);
+        let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
+        self.tasks.spawn(async move { drop(events.send(Event::KubeletDown(executor.kubelet_finding().await)).await) });
+        if !is_idle {
+            return;
+        }
         if self.kubelet.control_plane_at.is_none_or(|at| now >= at + CONTROL_PLANE_CHECK_INTERVAL) {
             self.kubelet.control_plane_at = Some(now);
             if self.agent.executor.is_member() && !self.agent.executor.control_plane().is_in(&self.preflight) {
@@ -43,8 +49,6 @@ impl Session {
             }
         }
         self.check_files();
-        let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
-        self.tasks.spawn(async move { drop(events.send(Event::KubeletDown(executor.is_kubelet_down().await)).await) });
     }
 
     /// Reruns the preflight checks after Kubernetes binaries or kubeadm's files have changed. Waits
@@ -74,10 +78,15 @@ impl Session {
 
     /// Refreshes the preflight report if the kubelet's status has changed. The kubelet counts as
     /// down only after 2 consecutive failed checks, so that a restart is not reported.
-    pub(super) fn on_kubelet(&mut self, is_down: bool) {
-        let was_down = std::mem::replace(&mut self.kubelet.was_down, is_down);
-        let is_reported = self.preflight.finding(KUBELET_DOWN).is_some();
-        if is_down != is_reported && (was_down || !is_down) {
+    pub(super) fn on_kubelet(&mut self, down: Option<Finding>) {
+        let last = std::mem::replace(&mut self.kubelet.down, down);
+        let is_outdated = match (&self.kubelet.down, self.preflight.finding(KUBELET_DOWN).is_some()) {
+            (None, is_reported) => is_reported,
+            (Some(_), false) => last.is_some(),
+            // The first report after a boot precedes the kubelet's error.
+            (Some(_), true) => last != self.kubelet.down,
+        };
+        if is_outdated {
             self.spawn_preflight();
         }
     }

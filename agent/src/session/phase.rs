@@ -82,6 +82,11 @@ impl Decider {
         self.busy.is_none()
     }
 
+    /// Returns whether a reboot job is running, which waits for the kubelet after the boot.
+    pub fn is_rebooting(&self) -> bool {
+        matches!(self.busy, Some(ActiveJob::Running { kind: JobKind::Reboot, .. }))
+    }
+
     /// Returns whether the server has acknowledged all job results.
     pub fn is_fully_reported(&self) -> bool {
         !self.journal.entries.values().any(|entry| entry.state.is_unreported())
