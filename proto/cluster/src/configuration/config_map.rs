@@ -135,10 +135,23 @@ fn drifted_paths(component: Component, live: &Leaves, fields: &Leaves) -> BTreeS
         Some(_) if value.as_str() == Some("") || value.as_array().is_some_and(Vec::is_empty) => false,
         found => !is_same(path, found, Some(*value)),
     });
-    let added = live.keys().filter(|path| {
-        component == Component::KubeadmConfig && List::containing(path).is_some() && !fields.contains_key(*path)
+    let uploaded = uploaded_defaults(fields);
+    let added = live.iter().filter(|(path, value)| {
+        component == Component::KubeadmConfig
+            && List::containing(path).is_some()
+            && !fields.contains_key(*path)
+            && uploaded.get(*path) != Some(*value)
     });
-    changed.map(|(path, _)| path).chain(added).filter(|path| !is_exempt(component, path)).cloned().collect()
+    changed.chain(added).map(|(path, _)| path).filter(|path| !is_exempt(component, path)).cloned().collect()
+}
+
+/// Returns the flags that kubeadm adds to the `ClusterConfiguration` that it uploads, and that have no
+/// effect beside `fields`. kubeadm 1.29.4 adds the default authorization modes, and upgrades keep them.
+fn uploaded_defaults(fields: &Leaves) -> Leaves {
+    if fields.keys().any(|path| path.last().is_some_and(|name| name == "authorization-config")) {
+        return Leaves::new();
+    }
+    leaves(&json!({ "apiServer": { "extraArgs": { "authorization-mode": "Node,RBAC" } } }))
 }
 
 /// Checks whether kubeadm or Muster changes a field regardless of the cluster file.

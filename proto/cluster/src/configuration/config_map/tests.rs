@@ -25,6 +25,17 @@ fn described(component: Component, live: &Value, fields: &Value) -> Vec<String> 
 }
 
 #[test]
+fn default_authorization_modes_that_kubeadm_uploads_are_no_drift() {
+    let count = |modes: &str, fields: &Value| {
+        let live = json!({ "apiServer": { "extraArgs": { "authorization-mode": modes } } });
+        described(Component::KubeadmConfig, &live, fields).iter().filter(|it| it.contains("authorization-mode")).count()
+    };
+    assert_eq!([count("Node,RBAC", &Value::Null), count("AlwaysAllow", &Value::Null)], [0, 1]);
+    // The API server refuses to start with both flags.
+    assert_eq!(count("Node,RBAC", &args(&[("authorization-config", "/etc/a")])), 1);
+}
+
+#[test]
 fn values_are_equivalent_if_kubeadm_rewrites_one_to_the_other() {
     let same = json!([
         ["1m", "1m0s"], ["90s", "1m30s"], ["1024Mi", "1Gi"], [1000, "1k"], ["0.5", "500m"], [5.0, 5], ["0s", null],
