@@ -158,7 +158,8 @@ pub(crate) async fn send(client: &Client, method: Method, path: &str, body: &Val
 
 /// Converts an object to one of k8s-openapi's types. Use this function for every conversion: each
 /// further deserializer compiles all the types again.
-pub(crate) fn parse<T: DeserializeOwned>(object: Value) -> Result<T, LinkError> {
+pub(crate) fn parse<T: DeserializeOwned>(mut object: Value) -> Result<T, LinkError> {
+    clear_unrepresentable_times(&mut object);
     let [namespace, name] = ["namespace", "name"].map(|field| word(text(&object["metadata"][field])));
     // Do not propagate the parse error: it may quote the response.
     serde_json::from_value(object).map_err(|_| {
@@ -166,6 +167,14 @@ pub(crate) fn parse<T: DeserializeOwned>(object: Value) -> Result<T, LinkError> 
         let message = format!("the API server's object \"{}\" cannot be parsed", name.trim_start_matches('/'));
         LinkError::down(LinkCondition::Failing, message)
     })
+}
+
+/// Clears the times in `managedFields` that jiff cannot represent. A client may write that field, and one
+/// such Pod must not block drains and upgrades.
+fn clear_unrepresentable_times(object: &mut Value) {
+    let entries = object.get_mut("metadata").and_then(|it| it.get_mut("managedFields")?.as_array_mut());
+    let times = entries.into_iter().flatten().filter_map(|entry| entry.get_mut("time"));
+    times.filter(|time| text(time).parse::<Timestamp>().is_err()).for_each(|time| *time = Value::Null);
 }
 
 /// Gets the object at `path`, or `None` if it does not exist. Must not be used for objects that

@@ -84,6 +84,15 @@ async fn pod_that_cannot_be_parsed_fails_the_drain_with_its_name_but_not_its_con
     world.stop().await;
 }
 
+#[test]
+fn pod_with_an_unrepresentable_time_in_its_managed_fields_is_parsed() {
+    use k8s_openapi::api::core::v1::Pod;
+    let entries = ["9999-12-31T23:59:59Z", "2026-01-01T00:00:00Z"].map(|time| json!({ "time": time }));
+    let pod: Pod = crate::kubernetes::http_calls::parse(json!({ "metadata": { "managedFields": entries } })).unwrap();
+    let has_time = Vec::from_iter(pod.metadata.managed_fields.unwrap().iter().map(|it| it.time.is_some()));
+    assert_eq!(has_time, [false, true]);
+}
+
 fn mk_ready_pod(name: &str, node: &str, owner: &str) -> Value {
     let mut pod = mk_pod(name, node, owner);
     pod["status"]["conditions"] = json!([{ "type": "Ready", "status": "True" }]);
