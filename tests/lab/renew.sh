@@ -91,8 +91,9 @@ for round in 1 2; do
   works "a scheduler leads" leads kube-scheduler
   works "etcd accepts its health check's client" etcd_members
 done
-check "no kubelet still has a certificate from the agent: the first one has renewed its own" \
-  "$(for n in "${NODES[@]}"; do node exec "$n" readlink /var/lib/kubelet/pki/kubelet-client-current.pem; done | grep -c kubelet-client-2)" 3
+# Only kubeadm init gives a kubelet a short-lived certificate. Muster issues those of the others, for the controller manager's lifetime.
+check "the first kubelet has renewed its own certificate" \
+  "$(count kubelet-client-2 node exec n1 readlink /var/lib/kubelet/pki/kubelet-client-current.pem)" 1
 
 section "the API server of n3 is down"
 node exec n3 mv /etc/kubernetes/manifests/kube-apiserver.yaml /root/
