@@ -320,8 +320,8 @@ fn upgrade_across_two_minor_versions_finishes_the_first_before_starting_the_seco
     assert!(matches!(refusal, Refusal::Invalid { .. }) && refusal.to_string().contains("v1.38.1"), "{refusal}");
     fleet.run();
     assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
-    let told = fleet.done.iter().map(|(_, kind, argument)| (*kind, argument.update_target().unwrap().clone()));
-    let mut order: Vec<_> = told.map(|(kind, target)| (target.version, kind.to_string(), target.first)).collect();
+    let jobs = fleet.done.iter().map(|(_, kind, argument)| (*kind, argument.update_target().unwrap().clone()));
+    let mut order: Vec<_> = jobs.map(|(kind, target)| (target.version, kind.to_string(), target.first)).collect();
     assert_eq!(order.len(), 2 * (5 + 3 + 5));
     order.dedup();
     let of = |version: &str| {
