@@ -276,7 +276,7 @@ impl Simulator {
     fn list_nodes(&self, state: &State, cluster: &Cluster, query: &str) -> Answer {
         if query.contains("fieldSelector") {
             // No simulated Node is cordoned by anyone but Muster.
-            let is_cordoned = |node: &&Node| node.maintenance.turn.as_ref().is_some_and(|turn| !turn.is_ending());
+            let is_cordoned = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|turn| !turn.is_ending());
             let object =
                 |node: &Node| json!({ "metadata": { "name": node.label(), "annotations": { CORDONED_BY: "" } } });
             return list(state.nodes_of(&cluster.id).filter(is_cordoned).map(object));

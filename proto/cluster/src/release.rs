@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     artifact::ArtifactKind,
     claim,
-    maintenance::upgrade::{NamedFile, Survey},
+    maintenance::upgrade::{Inspection, NamedFile},
 };
 
 /// The etcd minor upgrades that kubeadm performs, oldest first, each with the first Kubernetes minor
@@ -113,7 +113,7 @@ pub enum EtcdVerdict {
     Unhealthy(String),
 }
 
-impl Survey {
+impl Inspection {
     /// Returns why it is unsafe to stop a stacked etcd member now, or `None` if all members respond
     /// and are voters.
     #[must_use]
@@ -216,7 +216,7 @@ mod tests {
             version: (*version).to_owned(),
             ..EtcdStatus::default()
         };
-        Survey { etcd: versions.iter().enumerate().map(member).collect(), ..Survey::default() }.etcd_verdict(to)
+        Inspection { etcd: versions.iter().enumerate().map(member).collect(), ..Inspection::default() }.etcd_verdict(to)
     }
 
     #[test]

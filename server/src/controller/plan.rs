@@ -56,8 +56,9 @@ impl PlannedAction {
     /// Returns `None` during a snapshot, and during the backoff after a failed one.
     pub(crate) fn snapshot(view: PlanInput<'_>, cluster: &Cluster, since_ms: u64) -> Option<Self> {
         let (PlanInput { state, now_ms, .. }, snapshots) = (view, &cluster.snapshots);
-        let pause_ms = if snapshots.asked_ms < since_ms { 0 } else { backoff_ms(snapshots.failures) };
-        let is_due = now_ms >= snapshots.asked_ms + pause_ms && state.snapshot_in_progress(cluster, now_ms).is_none();
+        let pause_ms = if snapshots.requested_ms < since_ms { 0 } else { backoff_ms(snapshots.failures) };
+        let is_due =
+            now_ms >= snapshots.requested_ms + pause_ms && state.snapshot_in_progress(cluster, now_ms).is_none();
         let node = state.snapshot_taker(cluster).ok().filter(|_| is_due)?.id.clone();
         Some(Self::Snapshot { cluster: cluster.id.clone(), node })
     }

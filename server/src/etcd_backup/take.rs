@@ -47,7 +47,7 @@ pub async fn hourly(server: Server) {
 fn due(state: &State, now_ms: u64) -> Vec<(ClusterId, NodeId)> {
     let in_progress = state.clusters.values().filter_map(|cluster| state.snapshot_in_progress(cluster, now_ms)).count();
     let mut due: Vec<&Cluster> = state.clusters.values().filter(|it| state.is_snapshot_due(it, now_ms)).collect();
-    due.sort_by_key(|cluster| cluster.snapshots.asked_ms);
+    due.sort_by_key(|cluster| cluster.snapshots.requested_ms);
     let able = due.into_iter().filter_map(|it| Some((it.id.clone(), state.snapshot_taker(it).ok()?.id.clone())));
     able.take(MAX_CONCURRENT.saturating_sub(in_progress)).collect()
 }

@@ -150,7 +150,7 @@ pub(crate) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination>
     named.dedup();
     named.retain(|_| !is_simulated(state, cluster));
     let mut planes: Vec<&Node> = state.joined_control_planes(&cluster.id).collect();
-    planes.sort_by_key(|node| node.maintenance.turn.is_some() || node.maintenance_job().is_some());
+    planes.sort_by_key(|node| node.maintenance.cycle.is_some() || node.maintenance_job().is_some());
     let planes = planes.into_iter().take(CONTROL_PLANES_MAX).map(|node| api_server(cluster, node));
     named.into_iter().filter_map(Target::parse).map(Destination::at).chain(planes).collect()
 }

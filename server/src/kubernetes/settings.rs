@@ -13,7 +13,7 @@ use muster_cluster::drift::{Addon, ClusterSettings};
 use muster_kubeadm::rbac::{KUBEADM_APPROVAL_BINDINGS, renewals_binding};
 use muster_state::{
     ClusterId,
-    command::{RecordDriftCheck, RecordSettings, RecordSurvey},
+    command::{RecordDriftCheck, RecordInspection, RecordSettings},
     record::{Cluster, LinkCondition},
 };
 use serde_json::json;
@@ -97,7 +97,7 @@ async fn reconcile(
     record_correction(&server.store, &id, corrected.join(", ")).await?;
     // A running upgrade waits for this reconciliation, so record the error for its status.
     if cluster.maintenance.running().is_some() {
-        server.store.propose(RecordSurvey { cluster: id, started_ms, result: Err(error.to_string()) }).await?;
+        server.store.propose(RecordInspection { cluster: id, started_ms, result: Err(error.to_string()) }).await?;
     }
     sleep(RETRY_DELAY).await;
     Ok(())

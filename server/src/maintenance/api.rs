@@ -129,7 +129,7 @@ pub(crate) fn parse_releases(releases: Vec<UpgradeRelease>) -> Vec<Release> {
 pub(crate) fn parse_options(options: Option<WireOptions>) -> Result<RolloutOptions, OperationError> {
     let WireOptions { now, no_snapshot, overwrite_drift, allow_unknown_version, drain } = options.unwrap_or_default();
     let drain = super::wire::parse_drain_options(drain)?;
-    Ok(RolloutOptions { any_hour: now, no_snapshot, overwrite_drift, allow_unknown_version, drain })
+    Ok(RolloutOptions { ignores_window: now, no_snapshot, overwrite_drift, allow_unknown_version, drain })
 }
 
 fn build_plan(server: &Server, upgrade_command: &StartRollout) -> Result<rollout_plan::RolloutPlan, Status> {

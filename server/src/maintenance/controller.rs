@@ -10,7 +10,7 @@ pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction>
         .plan_maintenance(cluster, view.now_ms)
         .map(|maintenance_plan| maintenance_plan.plan)
         .unwrap_or_default();
-    let is_due = !plan.moves.is_empty() || view.state.has_orphaned_turn(cluster);
+    let is_due = !plan.moves.is_empty() || view.state.has_orphaned_cycle(cluster);
     let advance = is_due.then(|| PlannedAction::propose(AdvanceMaintenance { cluster: cluster.id.clone() }));
     advance
         .into_iter()

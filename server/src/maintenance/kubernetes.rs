@@ -16,7 +16,7 @@ use std::{convert::Infallible, time::Duration};
 use kube::Client;
 use muster_state::{
     ClusterId,
-    command::{RecordDrain, RecordSurvey},
+    command::{RecordDrain, RecordInspection},
     maintenance::MaintenancePlan,
 };
 use tokio::time::{Instant, sleep, timeout};
@@ -46,22 +46,22 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             let cluster = state.clusters.get(id)?;
             let MaintenancePlan { nodes, plan, .. } = state.plan_maintenance(cluster, started_ms)?;
             let key_check = plan.key_check.map(|at| nodes[at].id.clone());
-            Some((plan.round.then(|| state.drain_round(cluster, started_ms)), plan.survey, key_check))
+            Some((plan.sync.then(|| state.node_sync(cluster, started_ms)), plan.inspection, key_check))
         });
-        let Some((round, surveys, key_check)) = due else {
+        let Some((sync, inspections, key_check)) = due else {
             etcd = Observer::new(server, id);
             let _ = timeout(IDLE_INTERVAL, watch.changed()).await;
             sleep(BUSY_INTERVAL).await;
             continue;
         };
-        if let Some(round) = round {
-            let result = Box::pin(drain::round(client, &round)).await.map_err(|error| error.to_string());
-            store.propose(RecordDrain { cluster: id.clone(), round, started_ms, result }).await?;
+        if let Some(sync) = sync {
+            let result = Box::pin(drain::sync(client, &sync)).await.map_err(|error| error.to_string());
+            store.propose(RecordDrain { cluster: id.clone(), sync, started_ms, result }).await?;
         }
-        if surveys {
+        if inspections {
             let started_ms = store.now_ms();
-            let result = Box::pin(preflight::survey(client, &mut etcd)).await.map_err(|error| error.to_string());
-            store.propose(RecordSurvey { cluster: id.clone(), started_ms, result }).await?;
+            let result = Box::pin(preflight::inspection(client, &mut etcd)).await.map_err(|error| error.to_string());
+            store.propose(RecordInspection { cluster: id.clone(), started_ms, result }).await?;
         }
         if let Some(node) = key_check {
             Box::pin(encryption::check_update(server, id, node)).await?;

@@ -9,7 +9,7 @@ mod warnings;
 
 use muster_cluster::{
     enums::SoftwareSource,
-    maintenance::upgrade::Survey,
+    maintenance::upgrade::Inspection,
     release::{EtcdStep, EtcdVerdict, Release, VersionNumbers},
 };
 use muster_state::{
@@ -24,7 +24,7 @@ use super::cluster_version::version_of;
 
 /// Maximum age of the preflight results used for a plan, in milliseconds. The limit leaves time for
 /// a user to read and confirm the plan.
-const SURVEY_MAX_AGE_MS: u64 = 15 * 60_000;
+const INSPECTION_MAX_AGE_MS: u64 = 15 * 60_000;
 /// Maximum number of names listed in one message. The rest are only counted.
 const NAMES_SHOWN: usize = 5;
 
@@ -70,7 +70,7 @@ struct Inputs<'a> {
     request: &'a StartRollout,
     /// The nodes that have joined.
     nodes: Vec<&'a Node>,
-    survey: Option<Survey>,
+    inspection: Option<Inspection>,
     /// The numbers of the configuration versions to roll out before any Kubernetes upgrade.
     generations: Vec<u64>,
     /// The configuration that the nodes have after the rollout.
@@ -81,10 +81,10 @@ struct Inputs<'a> {
 /// Builds the plan for the rollout `request` of `cluster`. `request.from` is ignored.
 pub fn plan(state: &State, cluster: &Cluster, request: &StartRollout, now_ms: u64) -> RolloutPlan {
     let nodes: Vec<&Node> = state.nodes_of(&cluster.id).filter(|node| node.has_joined()).collect();
-    let survey = cluster.survey_since(now_ms.saturating_sub(SURVEY_MAX_AGE_MS));
+    let inspection = cluster.inspection_since(now_ms.saturating_sub(INSPECTION_MAX_AGE_MS));
     let (generations, expected) =
         (request.generations(state, cluster), Expected::new(cluster, cluster.configuration.desired()));
-    let inputs = Inputs { state, cluster, request, nodes, survey, generations, expected, now_ms };
+    let inputs = Inputs { state, cluster, request, nodes, inspection, generations, expected, now_ms };
     let oldest = inputs.control_planes().filter_map(version_of).min();
     let from = oldest.map_or_else(|| cluster.spec.kubernetes.version.clone(), |version| version.to_string());
     let planes = inputs.control_planes().count();
@@ -197,7 +197,7 @@ impl<'a> Inputs<'a> {
     }
 
     fn etcd_verdict(&self, version: &str) -> Option<EtcdVerdict> {
-        self.survey.as_ref().filter(|_| !self.cluster.spec.has_external_etcd()).map(|it| it.etcd_verdict(version))
+        self.inspection.as_ref().filter(|_| !self.cluster.spec.has_external_etcd()).map(|it| it.etcd_verdict(version))
     }
 
     /// Checks whether the Node called `name` has joined through Muster or was adopted.

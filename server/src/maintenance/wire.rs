@@ -55,16 +55,16 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
         rollout: record.rollout.as_ref().map(|it| upgrade(it, machines)),
-        cordoned: count(machines, |machine| machine.turn.is_some_and(|(_, step)| step != Step::Verifying)),
+        cordoned: count(machines, |machine| machine.cycle.is_some_and(|(_, step)| step != Step::Verifying)),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
         let (formatter, waits) = (WaitFormatter { state, cluster, maintenance_plan }, &maintenance_plan.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
         // Omit control planes that only wait for each other, which is expected.
-        let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
+        let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_cycle());
         let is_relevant =
-            |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_turn());
+            |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_cycle());
         let descriptions =
             waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
         rendered.waits = problem.into_iter().chain(descriptions).collect();
@@ -219,12 +219,12 @@ impl WaitFormatter<'_> {
                 format!("{} waits: {why}", maintenance_plan.nodes[at].label())
             }
             Wait::Budget(at) => self.budget(at),
-            Wait::First(at) => format!("pool {} waits until its first machine is updated", pool(at)),
+            Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
                 None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
             },
-            Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
+            Wait::Window => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
             Wait::NodeAhead => "the backup that holds this rollout is older than the cluster".to_owned(),
             Wait::KeyCheck(at) => self.through_link(&format!(
@@ -250,14 +250,14 @@ impl WaitFormatter<'_> {
             }
             Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
             Wait::Unhealthy(at) => self.unhealthy(at),
-            Wait::Round => self.through_link("checking which Nodes are unavailable"),
+            Wait::Sync => self.through_link("checking which Nodes are unavailable"),
         }
     }
 
     fn recovery(&self, node: &Node) -> String {
         let blocker = self.state.blocker(node, JobKind::RepairControlPlane, true).map(|it| it.to_string());
         let quorum =
-            || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.asked.as_ref()?)?.to_string());
+            || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.request.as_ref()?)?.to_string());
         let why = blocker
             .or_else(quorum)
             .unwrap_or_else(|| "a control plane is being repaired, or has just restarted".to_owned());
@@ -277,7 +277,7 @@ impl WaitFormatter<'_> {
                 )
             }
             Some(EtcdVerdict::Fit) | None => {
-                let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
+                let problem = cluster.inspection_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
                 problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
             }
         }
@@ -319,8 +319,8 @@ impl WaitFormatter<'_> {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
         let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
         let others =
-            down().filter(|(_, machine)| !machine.is_in_turn()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
-                let why = match (node.disconnection(), machine.turn) {
+            down().filter(|(_, machine)| !machine.is_in_cycle()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
+                let why = match (node.disconnection(), machine.cycle) {
                     (_, Some(_)) => "drained",
                     (Some(_), None) => "disconnected",
                     (None, None) => "not Ready, or cordoned by somebody else",
@@ -341,7 +341,8 @@ impl WaitFormatter<'_> {
                 && !self.maintenance_plan.nodes[at].local_changes().is_empty()
         };
         let configures = self.maintenance_plan.view.configures;
-        let is_draining = |at: usize| matches!(self.maintenance_plan.view.machines[at].turn, Some((_, Step::Draining)));
+        let is_draining =
+            |at: usize| matches!(self.maintenance_plan.view.machines[at].cycle, Some((_, Step::Draining)));
         match wait {
             Wait::Failed(at) if is_draining(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
@@ -394,9 +395,9 @@ fn current_activity(state: &State, node: &Node) -> String {
     if let Some(why) = state.removal_wait(node) {
         return why.to_string();
     }
-    let Some(turn) = &own.turn else {
+    let Some(cycle) = &own.cycle else {
         return own
-            .asked
+            .request
             .as_ref()
             .map(|requested| match requested.purpose {
                 Purpose::Remove => "its removal has not begun yet".to_owned(),
@@ -404,11 +405,11 @@ fn current_activity(state: &State, node: &Node) -> String {
             })
             .unwrap_or_default();
     };
-    match turn.step {
-        Step::Draining | Step::Verifying if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
+    match cycle.step {
+        Step::Draining | Step::Verifying if !cycle.waits_for.is_empty() => return cycle.waits_for.to_string(),
         Step::Draining => "it is being drained",
         Step::Working if node.has_left() => "it is being removed",
-        Step::Drained if turn.awaits_probe() => "it is drained, and starts a probe Pod before its update",
+        Step::Drained if cycle.awaits_probe() => "it is drained, and starts a probe Pod before its update",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
         Step::Returning if node.is_control_plane() => {
             "it has rebooted; its static Pods and all etcd members must be healthy"
@@ -424,11 +425,11 @@ fn current_activity(state: &State, node: &Node) -> String {
 /// Renders a node's maintenance status, or returns `None` if it has never had any maintenance.
 pub fn of_node(state: &State, node: &Node) -> Option<NodeMaintenance> {
     let (own, job) = (&node.maintenance, node.maintenance_job());
-    let turn = own.turn.as_ref();
-    let step = match turn.map(|turn| turn.step) {
+    let cycle = own.cycle.as_ref();
+    let step = match cycle.map(|cycle| cycle.step) {
         _ if own.failure.is_some() => WireStep::Failed,
         _ if job.is_some() => WireStep::Working,
-        None | Some(Step::Held) if own.asked.is_some() => WireStep::Queued,
+        None | Some(Step::Held) if own.request.is_some() => WireStep::Queued,
         None => own.last.as_ref().map(|_| WireStep::Idle)?,
         Some(Step::Draining) => WireStep::Draining,
         Some(Step::Drained | Step::Working) => WireStep::Working,
@@ -438,17 +439,17 @@ pub fn of_node(state: &State, node: &Node) -> Option<NodeMaintenance> {
         Some(Step::Held) => WireStep::Drained,
     };
     let last = own.last.as_ref().filter(|_| step == WireStep::Idle);
-    let requested = own.asked.as_ref().map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
-    let rendered = turn.or(last);
+    let requested = own.request.as_ref().map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
+    let rendered = cycle.or(last);
     Some(NodeMaintenance {
-        // Only an upgrade runs jobs outside a maintenance turn.
-        purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Update).to_string(),
+        // Only an upgrade runs jobs outside a maintenance cycle.
+        purpose: requested.or(rendered.map(|cycle| cycle.purpose)).unwrap_or(Purpose::Update).to_string(),
         step: step.into(),
         message: current_activity(state, node),
         removal_stage: own.removal.as_ref().map(|removal| removal.stage.to_string()).unwrap_or_default(),
-        began: rendered.and_then(|turn| timestamp(turn.began_ms)),
-        drained: rendered.and_then(|turn| timestamp(turn.drained_ms)),
-        ended: last.and_then(|turn| timestamp(turn.round_ms)),
+        began: rendered.and_then(|cycle| timestamp(cycle.began_ms)),
+        drained: rendered.and_then(|cycle| timestamp(cycle.drained_ms)),
+        ended: last.and_then(|cycle| timestamp(cycle.sync_ms)),
         reconnect_deadline: node.reconnect_deadline_ms().and_then(timestamp),
     })
 }

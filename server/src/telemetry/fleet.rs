@@ -154,7 +154,7 @@ fn health(state: &State, now_ms: u64) {
 fn maintenance(state: &State, now_ms: u64) {
     let upgrades = state.clusters.values().filter(|cluster| cluster.maintenance.running().is_some());
     gauge!(names::CLUSTER_UPGRADES).set(count_value(upgrades.count()));
-    let cordoned = state.nodes.values().filter(|node| node.maintenance.turn.is_some());
+    let cordoned = state.nodes.values().filter(|node| node.maintenance.cycle.is_some());
     gauge!(names::NODES_CORDONED).set(count_value(cordoned.count()));
     let all: Vec<_> =
         state.clusters.values().filter_map(|it| Some((it, state.plan_maintenance(it, now_ms)?))).collect();

@@ -160,7 +160,7 @@ impl Action {
             | Command::RecordSettings(_)
             | Command::RecordPublication(_)
             | Command::RecordConfigMapDrift(_)
-            | Command::RecordSurvey(_)
+            | Command::RecordInspection(_)
             | Command::RecordKeyCheck(_)
             | Command::RecordAutomaticPlan(_)
             | Command::BeginSnapshot(_)

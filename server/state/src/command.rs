@@ -234,7 +234,7 @@ commands! {
     RecordSettings: Changes -> (),
     RecordPublication: Changes -> (),
     RecordConfigMapDrift: Changes -> (),
-    RecordSurvey: Changes -> (),
+    RecordInspection: Changes -> (),
     RecordKeyCheck: Changes -> (),
     RecordAutomaticPlan: Changes -> (),
     ReleaseClusterCertificate: Changes -> (),
@@ -344,7 +344,7 @@ pub use crate::maintenance::commands::ControlMaintenance;
 pub use crate::maintenance::commands::MaintenanceAction;
 pub use crate::maintenance::commands::RecordClusterVersion;
 pub use crate::maintenance::commands::RecordDrain;
-pub use crate::maintenance::commands::RecordSurvey;
+pub use crate::maintenance::commands::RecordInspection;
 pub use crate::maintenance::commands::advance_maintenance::AdvanceMaintenance;
 pub use crate::maintenance::commands::check_update::CheckUpdate;
 pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;

@@ -130,11 +130,11 @@ impl State {
     pub fn is_snapshot_due(&self, cluster: &Cluster, now_ms: u64) -> bool {
         let Some(since_ms) = self.snapshot_pending_since(cluster) else { return false };
         let period_ms = if self.last_stored_snapshot(cluster).is_some() { HOUR_MS } else { SNAPSHOT_DELAY_MS };
-        let asked_ms = cluster.snapshots.asked_ms;
+        let requested_ms = cluster.snapshots.requested_ms;
         let ended_ms = cluster.maintenance.rollout.as_ref().map_or(0, |rollout| rollout.ended_ms);
         let ended_ms = ended_ms.max(cluster.etcd_data.accepted_ms);
         let is_outdated = now_ms >= since_ms.saturating_add(period_ms) || since_ms < ended_ms;
-        (asked_ms < ended_ms || (is_outdated && now_ms >= asked_ms.saturating_add(SNAPSHOT_DELAY_MS)))
+        (requested_ms < ended_ms || (is_outdated && now_ms >= requested_ms.saturating_add(SNAPSHOT_DELAY_MS)))
             && self.snapshot_in_progress(cluster, now_ms).is_none()
     }
 

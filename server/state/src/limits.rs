@@ -114,7 +114,7 @@ pub const JOB_START_TIMEOUT_MS: u64 = 3600 * 1000;
 pub const RELABELLED_MAX: usize = 16;
 /// The maximum number of Nodes that the leader drains in one pass. The same limit applies to
 /// uncordoning.
-pub const ROUND_NODES_MAX: usize = 50;
+pub const SYNC_NODES_MAX: usize = 50;
 /// The maximum number of Kubernetes versions that one upgrade passes through. Diskless machines
 /// skip the intermediate versions, and a kubelet may be at most 3 minor versions behind the API
 /// server.

@@ -1,13 +1,13 @@
 //! Kubernetes upgrades, drains and reboots (docs/clusters/upgrade-kubernetes.md,
 //! docs/clusters/drain-reboot.md).
 //!
-//! A *turn* is the maintenance of one node, from its cordon until its health gates (`gates`) pass. A
-//! *round* is one pass in which the leader cordons, drains and uncordons Nodes, and checks those
-//! gates. A *survey* is one inspection of the cluster and its etcd.
+//! A *cycle* is the maintenance of one node, from its cordon until its health gates (`gates`) pass. A
+//! *sync* is one pass in which the leader cordons, drains and uncordons Nodes, and checks those
+//! gates. An *inspection* is one inspection of the cluster and its etcd.
 //!
 //! Start with [`record::maintenance`](crate::maintenance::record), then read `view`, `planner` and
 //! `observe`, which builds the planner's view of a cluster. The `AdvanceMaintenance` command
-//! applies the planner's moves, and `reports` records the results of jobs, rounds and surveys.
+//! applies the planner's moves, and `reports` records the results of jobs, syncs and inspections.
 //!
 //! The planner runs when that command is applied, so budgets are never checked against stale state.
 //! Changing its rules therefore requires a new state version.
@@ -26,7 +26,7 @@ mod view;
 
 use muster_cluster::{
     enums::Reboot,
-    maintenance::upgrade::Survey,
+    maintenance::upgrade::Inspection,
     release::{EtcdVerdict, VersionNumbers},
 };
 
@@ -38,7 +38,7 @@ use crate::{
     message::{Message, msg},
     record::{Cluster, Job, JobKind, Node},
 };
-use record::{Rollout, Step, Turn};
+use record::{Cycle, Rollout, Step};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
 pub const MAINTENANCE_JOB_KINDS: [JobKind; 6] = [
@@ -76,7 +76,7 @@ impl MaintenancePlan<'_> {
     pub fn blocking_wait(&self, cluster: &Cluster) -> Option<Wait> {
         let snapshots = &cluster.snapshots;
         let snapshots_fail =
-            snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.asked_ms >= cluster.maintenance.stage_ms();
+            snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.requested_ms >= cluster.maintenance.stage_ms();
         let stops = |wait: &Wait| {
             matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld | Wait::NodeAhead)
                 || (*wait == Wait::Snapshot && snapshots_fail && snapshots.pending.is_none())
@@ -87,7 +87,7 @@ impl MaintenancePlan<'_> {
     /// Checks whether maintenance is expected to progress soon, as opposed to being paused or
     /// waiting for a maintenance window.
     pub fn expects_progress(&self) -> bool {
-        self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Hours | Wait::Round))
+        self.plan.waits.iter().any(|wait| !matches!(wait, Wait::Paused | Wait::Window | Wait::Sync))
     }
 }
 
@@ -99,16 +99,16 @@ impl Node {
 
     /// Checks whether the node has, or is about to get, an upgrade or reboot job.
     pub(crate) fn is_in_maintenance(&self) -> bool {
-        let has_work = |turn: &Turn| turn.step == Step::Drained || turn.is_at_work();
-        self.maintenance.turn.as_ref().is_some_and(has_work) || self.maintenance_job().is_some()
+        let has_work = |cycle: &Cycle| cycle.step == Step::Drained || cycle.is_at_work();
+        self.maintenance.cycle.as_ref().is_some_and(has_work) || self.maintenance_job().is_some()
     }
 
     /// Returns why a control-plane node still counts as down although its maintenance job has
     /// finished, or `None` if it is back.
     pub(crate) fn why_not_back(&self) -> Option<Message> {
-        let turn = self.maintenance.turn.as_ref().filter(|turn| turn.is_at_work())?;
-        let is_removed = turn.purpose == record::Purpose::Remove;
-        Some(if is_removed { msg::node_is_being_removed() } else { msg::maintenance_unfinished(&turn.purpose) })
+        let cycle = self.maintenance.cycle.as_ref().filter(|cycle| cycle.is_at_work())?;
+        let is_removed = cycle.purpose == record::Purpose::Remove;
+        Some(if is_removed { msg::node_is_being_removed() } else { msg::maintenance_unfinished(&cycle.purpose) })
     }
 
     /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.
@@ -146,7 +146,7 @@ impl Node {
     /// milliseconds. Returns `None` if the node is not rebooting.
     pub fn reconnect_deadline_ms(&self) -> Option<u64> {
         let own = &self.maintenance;
-        let reboots = own.turn.as_ref().is_some_and(|turn| turn.is_at_work() && turn.boot_id.is_some());
+        let reboots = own.cycle.as_ref().is_some_and(|cycle| cycle.is_at_work() && cycle.boot_id.is_some());
         (reboots && own.failure.is_none()).then(|| own.rebooted_ms + JobKind::Reboot.limit_ms())
     }
 
@@ -155,14 +155,14 @@ impl Node {
     }
 }
 
-impl Turn {
+impl Cycle {
     pub(crate) fn is_slow(&self, now_ms: u64) -> bool {
         self.step == Step::Draining && now_ms.saturating_sub(self.step_ms) >= SLOW_MS
     }
 
-    pub(crate) fn is_round_due(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_sync_due(&self, now_ms: u64) -> bool {
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(self.step_ms));
-        (self.step == Step::Draining || self.is_ending()) && now_ms.saturating_sub(self.round_ms) >= pause_ms
+        (self.step == Step::Draining || self.is_ending()) && now_ms.saturating_sub(self.sync_ms) >= pause_ms
     }
 }
 
@@ -179,8 +179,10 @@ fn poll_interval_ms(waited_ms: u64) -> u64 {
 impl Cluster {
     /// Returns the result of the leader's last inspection of the cluster and its etcd, if that
     /// inspection started at or after `from_ms`.
-    pub fn survey_since(&self, from_ms: u64) -> Option<Survey> {
-        (self.maintenance.survey_ms >= from_ms).then(|| serde_json::from_str(&self.maintenance.survey).ok()).flatten()
+    pub fn inspection_since(&self, from_ms: u64) -> Option<Inspection> {
+        (self.maintenance.inspection_ms >= from_ms)
+            .then(|| serde_json::from_str(&self.maintenance.inspection).ok())
+            .flatten()
     }
 
     /// Returns whether the cluster's etcd is compatible with the Kubernetes version being rolled
@@ -190,7 +192,7 @@ impl Cluster {
         if self.spec.has_external_etcd() || upgrade.generation().is_some() {
             return Some(EtcdVerdict::Fit);
         }
-        Some(self.survey_since(upgrade.survey_from_ms)?.etcd_verdict(upgrade.version()))
+        Some(self.inspection_since(upgrade.inspection_from_ms)?.etcd_verdict(upgrade.version()))
     }
 }
 
@@ -202,7 +204,7 @@ impl State {
         let pool_of = |node: &Node| cluster.spec.pool(&node.placement()?.pool);
         let has_work = |node: &Node| {
             let own = &node.maintenance;
-            own.turn.is_some() || own.asked.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
+            own.cycle.is_some() || own.request.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
         let record = &cluster.maintenance;
         if record.running().is_none() && record.cordon_check.is_none() && !self.nodes_of(&cluster.id).any(has_work) {
@@ -216,26 +218,26 @@ impl State {
         } else {
             plan(&view)
         };
-        plan.round |= record.cordon_check.is_some() && !cluster.has_changed_data();
+        plan.sync |= record.cordon_check.is_some() && !cluster.has_changed_data();
         let may_ask = now_ms >= record.retry_at_ms;
-        let is_outdated = record.running().is_some_and(|upgrade| record.survey_ms < upgrade.survey_from_ms);
+        let is_outdated = record.running().is_some_and(|upgrade| record.inspection_ms < upgrade.inspection_from_ms);
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));
         // The cluster gate cannot open while a control plane restarts, so it is not polled.
         let is_poll_due =
-            now_ms.saturating_sub(record.round_ms) >= pause_ms && self.exclusive_job(&cluster.id).is_none();
-        let is_round_due = is_poll_due || view.machines.iter().any(|it| it.round_due);
-        let is_survey_due = is_outdated
-            || record.survey_ms < record.moved_ms.min(now_ms.saturating_sub(FAST_POLL_INTERVAL_MS))
-            || now_ms.saturating_sub(record.survey_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
-        plan.round = plan.round && is_round_due && may_ask;
-        plan.survey = plan.survey && is_survey_due && may_ask;
+            now_ms.saturating_sub(record.sync_ms) >= pause_ms && self.exclusive_job(&cluster.id).is_none();
+        let is_sync_due = is_poll_due || view.machines.iter().any(|it| it.sync_due);
+        let is_inspection_due = is_outdated
+            || record.inspection_ms < record.moved_ms.min(now_ms.saturating_sub(FAST_POLL_INTERVAL_MS))
+            || now_ms.saturating_sub(record.inspection_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
+        plan.sync = plan.sync && is_sync_due && may_ask;
+        plan.inspection = plan.inspection && is_inspection_due && may_ask;
         plan.key_check = plan.key_check.filter(|_| may_ask);
         Some(MaintenancePlan { nodes, view, plan })
     }
 
     /// Checks whether a new node has the same name as a node that was removed in the middle of a
     /// drain, reboot or upgrade. The new node takes over that unfinished operation.
-    pub fn has_orphaned_turn(&self, cluster: &Cluster) -> bool {
-        cluster.maintenance.left_turns.keys().any(|name| self.node_named(&cluster.id, name).is_some())
+    pub fn has_orphaned_cycle(&self, cluster: &Cluster) -> bool {
+        cluster.maintenance.left_cycles.keys().any(|name| self.node_named(&cluster.id, name).is_some())
     }
 }

@@ -18,7 +18,7 @@ use crate::{
     etcd::{check_removal, commands::schedule_removal},
     maintenance::{
         Leaving,
-        record::{MaintenanceRequest, Purpose, Step, Turn},
+        record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
     nodes::commands::remove,
@@ -58,18 +58,18 @@ impl Node {
     fn queue_removal_drain(&mut self, now_ms: u64) {
         let own = &mut self.maintenance;
         let Some(removal) = &own.removal else { return };
-        own.asked = Some(MaintenanceRequest {
+        own.request = Some(MaintenanceRequest {
             purpose: Purpose::Remove,
             drain: removal.drain.clone(),
             now: removal.now,
             skips_drain: false,
         });
         let has_failed = own.failure.take().is_some();
-        match &mut own.turn {
-            Some(turn) if turn.is_ending() => turn.skip_verification(now_ms),
+        match &mut own.cycle {
+            Some(cycle) if cycle.is_ending() => cycle.skip_verification(now_ms),
             // A reboot or an update that is under way finishes first.
-            Some(turn) if turn.is_at_work() && !has_failed && turn.purpose != Purpose::Remove => {}
-            Some(turn) => turn.enter(Step::Held, now_ms),
+            Some(cycle) if cycle.is_at_work() && !has_failed && cycle.purpose != Purpose::Remove => {}
+            Some(cycle) => cycle.enter(Step::Held, now_ms),
             None => {}
         }
     }
@@ -182,7 +182,7 @@ impl State {
             false => JobArgument::None,
         };
         node.withdraw_jobs(|_| true, msg::node_is_being_removed(), self.now_ms);
-        node.maintenance.turn.iter_mut().for_each(|turn| turn.enter(Step::Working, self.now_ms));
+        node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.enter(Step::Working, self.now_ms));
         let stage = if kind == JobKind::Decommission { RemovalStage::Reset } else { RemovalStage::Stop };
         self.change_removal(id, |it| (it.is_final, it.stage) = (true, stage));
         self.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument), ..job });
@@ -241,7 +241,7 @@ impl State {
     fn finish_removal(&mut self, id: &NodeId, context: Context) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         // No Node is left that a later machine with this name would have to uncordon.
-        node.maintenance.turn = None;
+        node.maintenance.cycle = None;
         let Some((removal, place)) = node.maintenance.removal.take().zip(node.placement().cloned()) else { return };
         remove(self, id, removal.reason);
         if let Some(approval) = removal.replacement.and_then(|replacement| replacement.approval) {
@@ -280,10 +280,10 @@ impl State {
         for id in self.nodes_of(cluster).filter(is_aborted).map(|node| node.id.clone()).collect::<Vec<_>>() {
             self.unschedule_member_removal(cluster, &id);
             let Some(node) = self.nodes.get_mut(&id) else { continue };
-            (node.maintenance.removal, node.maintenance.asked) = (None, None);
-            if node.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Remove) {
+            (node.maintenance.removal, node.maintenance.request) = (None, None);
+            if node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Remove) {
                 node.withdraw_jobs(Job::is_maintenance, msg::cancelled(), self.now_ms);
-                node.maintenance.turn = Some(Turn::new(Purpose::Drain, Step::Uncordoning, self.now_ms));
+                node.maintenance.cycle = Some(Cycle::new(Purpose::Drain, Step::Uncordoning, self.now_ms));
                 node.maintenance.failure = None;
             }
             self.node_event(true, Reason::MaintenanceEnded, msg::removal_cancelled(), &id);

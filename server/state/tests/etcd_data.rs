@@ -7,7 +7,7 @@ use muster_state::{
         AcceptEtcdData, AdvanceMaintenance, BeginSnapshot, MaintainNodes, MaintenanceAction, NodeAction,
         ObserveEtcdData, RecordDrain,
     },
-    maintenance::record::{Purpose, Step, Turn},
+    maintenance::record::{Cycle, Purpose, Step},
 };
 
 use crate::maintenance::{ask, steer};
@@ -163,9 +163,9 @@ fn suspect_snapshots_never_displace_good_ones() {
 #[test]
 fn nothing_starts_until_the_data_is_accepted_and_then_drained_nodes_are_drained_again() {
     let mut world = with_good_snapshot();
-    let step = |world: &World, node: &str| world.node(&node.into()).maintenance.turn.as_ref().map(|turn| turn.step);
-    let held = Turn::new(Purpose::Drain, Step::Held, world.now_ms);
-    world.state.nodes.get_mut(&"05node".into()).unwrap().maintenance.turn = Some(held);
+    let step = |world: &World, node: &str| world.node(&node.into()).maintenance.cycle.as_ref().map(|cycle| cycle.step);
+    let held = Cycle::new(Purpose::Drain, Step::Held, world.now_ms);
+    world.state.nodes.get_mut(&"05node".into()).unwrap().maintenance.cycle = Some(held);
     take(&mut world, 2, ("uid", "e1", 500));
     let late = probe(&world, ("uid", "", 500));
     world.done(MaintainNodes { now: true, ..ask(NodeAction::Drain, &"04node".into()) });
@@ -176,8 +176,8 @@ fn nothing_starts_until_the_data_is_accepted_and_then_drained_nodes_are_drained_
     world.now_ms += 1_000;
     world.done(AcceptEtcdData { cluster: "c1".into() });
     world.done(late);
-    let (round, started_ms) = (Default::default(), world.now_ms);
-    world.done(RecordDrain { cluster: "c1".into(), round, started_ms, result: Ok(Default::default()) });
+    let (sync, started_ms) = (Default::default(), world.now_ms);
+    world.done(RecordDrain { cluster: "c1".into(), sync, started_ms, result: Ok(Default::default()) });
     world.done(AdvanceMaintenance { cluster: "c1".into() });
     assert_eq!([step(&world, "04node"), step(&world, "05node")], [Some(Step::Draining); 2]);
     assert!(cluster(&world).safety_pause().is_none() && is_due_after(&world, 0));

@@ -20,7 +20,7 @@ use muster_cluster::{
     maintenance::{
         drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
         gates::{AddonProblem, Lease},
-        upgrade::{EtcdStatus, Survey, Target},
+        upgrade::{EtcdStatus, Inspection, Target},
     },
     release::Release,
 };
@@ -29,7 +29,7 @@ use muster_state::{
     command::{
         AdvanceMaintenance, ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction,
         Publication, RecordAutomaticPlan, RecordDisconnection, RecordDrain, RecordHealth, RecordHello,
-        RecordPublication, RecordSurvey, Report, RetryNode, StartRollout, UpdateCluster,
+        RecordInspection, RecordPublication, Report, RetryNode, StartRollout, UpdateCluster,
     },
     maintenance::{
         Wait,
@@ -159,7 +159,7 @@ impl Fleet {
     }
 
     fn step(&self, node: &NodeId) -> Option<Step> {
-        self.world.node(node).maintenance.turn.as_ref().map(|turn| turn.step)
+        self.world.node(node).maintenance.cycle.as_ref().map(|cycle| cycle.step)
     }
 
     fn jobs(&self, kind: JobKind) -> Vec<NodeId> {
@@ -213,9 +213,9 @@ impl Fleet {
         self.world.done(AdvanceMaintenance { cluster: "c1".into() });
     }
 
-    /// Returns the result of a drain pass that starts now and evicts every Pod that can be evicted.
-    fn round(&self) -> RecordDrain {
-        let round: Drain = self.world.state.drain_round(self.cluster(), self.world.now_ms);
+    /// Returns the result of a node sync that starts now and evicts every Pod that can be evicted.
+    fn sync(&self) -> RecordDrain {
+        let sync: Drain = self.world.state.node_sync(self.cluster(), self.world.now_ms);
         let left = |node: &DrainedNode| {
             let pods = u32::from(self.has_budget && node.options.disable_eviction != Some(true));
             PodsLeft { node: node.name.clone(), pods, waits_for: "shop/db".into(), daemons: None }
@@ -223,33 +223,34 @@ impl Fleet {
         let lease = self.lease.clone().unwrap_or_else(|| Lease::Held(self.world.now_ms.to_string()));
         let leases = [(ControllerManagerReady, lease.clone()), (SchedulerReady, lease)];
         let found = Drained {
-            nodes: round.drain.iter().map(left).collect(),
-            verified: round.verify.iter().map(|check| (check.name.clone(), self.unready_pod.clone())).collect(),
-            leases: round.reads_leases.then(|| Ok(leases.into())),
+            nodes: sync.drain.iter().map(left).collect(),
+            verified: sync.verify.iter().map(|check| (check.name.clone(), self.unready_pod.clone())).collect(),
+            leases: sync.reads_leases.then(|| Ok(leases.into())),
             addons: self.addons.clone(),
-            uncordoned: round.uncordon.clone(),
+            uncordoned: sync.uncordon.clone(),
             not_ready: self.not_ready.clone(),
             cordoned_by_others: self.cordoned.clone(),
             ..Drained::default()
         };
-        RecordDrain { cluster: "c1".into(), round, started_ms: self.world.now_ms, result: Ok(found) }
+        RecordDrain { cluster: "c1".into(), sync, started_ms: self.world.now_ms, result: Ok(found) }
     }
 
     /// Returns the result of a cluster inspection that starts now.
-    fn survey(&self) -> RecordSurvey {
+    fn inspection(&self) -> RecordInspection {
         let member = |(at, version): (usize, &str)| EtcdStatus {
             name: format!("cp{}", at + 1),
             version: version.into(),
             ..EtcdStatus::default()
         };
-        let survey = Survey { etcd: self.etcd.into_iter().enumerate().map(member).collect(), ..Survey::default() };
-        RecordSurvey { cluster: "c1".into(), started_ms: self.world.now_ms, result: Ok(survey) }
+        let inspection =
+            Inspection { etcd: self.etcd.into_iter().enumerate().map(member).collect(), ..Inspection::default() };
+        RecordInspection { cluster: "c1".into(), started_ms: self.world.now_ms, result: Ok(inspection) }
     }
 
-    /// Returns whether a drain pass is due, and whether a cluster inspection is due.
+    /// Returns whether a node sync is due, and whether a cluster inspection is due.
     fn due(&self) -> (bool, bool) {
         let outlook = self.world.state.plan_maintenance(self.cluster(), self.world.now_ms);
-        outlook.map(|it| (it.plan.round, it.plan.survey)).unwrap_or_default()
+        outlook.map(|it| (it.plan.sync, it.plan.inspection)).unwrap_or_default()
     }
 
     /// Performs the leader's due work against the cluster's API.
@@ -259,12 +260,12 @@ impl Fleet {
         if automatic.changes_state(&self.world.state) {
             self.world.done(automatic);
         }
-        let (round, survey) = self.due();
-        if round {
-            self.world.done(self.round());
+        let (sync, inspection) = self.due();
+        if sync {
+            self.world.done(self.sync());
         }
-        if survey {
-            self.world.done(self.survey());
+        if inspection {
+            self.world.done(self.inspection());
         }
         if self.waits().contains(&Wait::Publication) && self.publication != Publication::default() {
             let run = self.cluster().maintenance.running().unwrap().run;
@@ -295,8 +296,8 @@ impl Fleet {
     }
 
     /// Starts the node's pending maintenance operation, without evicting its Pods.
-    fn begin_turn(&mut self, node: &NodeId) {
-        self.world.done(self.round());
+    fn begin_cycle(&mut self, node: &NodeId) {
+        self.world.done(self.sync());
         self.advance();
         assert_eq!(self.step(node), Some(Step::Draining), "{:?}", self.waits());
         self.world.now_ms += 1_000;
@@ -450,7 +451,7 @@ fn upgrade_respects_maintenance_window_and_pause() {
     fleet.configure(|spec| spec.maintenance = vec![format!("{hour}:00-{}:00", hour + 1)]);
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
-    assert_eq!((fleet.done.len(), fleet.waits()), (5, vec![Wait::Hours]));
+    assert_eq!((fleet.done.len(), fleet.waits()), (5, vec![Wait::Window]));
     fleet.world.done(steer(MaintenanceAction::Pause));
     fleet.world.now_ms += 2 * 3_600_000;
     fleet.run();

@@ -1,4 +1,4 @@
-//! Drain options, and the input and result of one round of cordons, evictions and health checks. See
+//! Drain options, and the input and result of one sync of cordons, evictions and health checks. See
 //! docs/clusters/drain-reboot.md.
 
 use std::collections::BTreeMap;
@@ -150,8 +150,8 @@ pub struct DrainedNode {
     pub why: String,
     /// The effective drain options.
     pub options: DrainOptions,
-    /// Whether this is the drain's first round, in which the Node's DaemonSet Pods are recorded.
-    pub is_first_round: bool,
+    /// Whether this is the drain's first sync, in which the Node's DaemonSet Pods are recorded.
+    pub is_first_sync: bool,
 }
 
 /// The result of one [`Drain`] request, which cordons Nodes and tries once to evict their Pods.
@@ -194,7 +194,7 @@ pub struct PodsLeft {
     /// A message naming the first remaining Pod, why it remains, and its PodDisruptionBudget. Empty
     /// if no Pod remains.
     pub waits_for: String,
-    /// The Node's DaemonSet Pods. Listed only in the first round, and once the Node is drained.
+    /// The Node's DaemonSet Pods. Listed only in the first sync, and once the Node is drained.
     pub daemons: Option<Vec<DaemonPod>>,
 }
 

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_must_have_a_unit_and_are_formatted_in_hours_minutes_and_seconds() {
+    fn durations_must_have_a_unit_and_are_formatted_is_window_open_minutes_and_seconds() {
         for (text, formatted) in [("0", "0s"), ("90s", "1m30s"), ("10m", "10m"), ("1h0m5s", "1h5s")] {
             assert_eq!(Seconds::parse(text).unwrap().to_string(), formatted);
         }

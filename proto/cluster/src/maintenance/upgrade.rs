@@ -86,7 +86,7 @@ pub struct NamedFile {
 /// Kubernetes upgrade can start or continue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct Survey {
+pub struct Inspection {
     /// The status reported by each etcd member. Empty if etcd is external and cannot be queried.
     pub etcd: Vec<EtcdStatus>,
     /// The deprecated APIs that were requested since the API servers started.

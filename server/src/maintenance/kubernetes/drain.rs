@@ -1,4 +1,4 @@
-//! Runs one round of cordons, evictions and health checks. A round does not wait for Pods;
+//! Runs one sync of cordons, evictions and health checks. A sync does not wait for Pods;
 //! `maintenance` repeats it. See docs/clusters/drain-reboot.md for the rules.
 
 mod cordon;
@@ -25,7 +25,7 @@ use crate::kubernetes::{error::LinkError, health::read_leases};
 const CONCURRENCY: usize = 16;
 /// The soft time limit for the evictions in one pass over the draining Nodes, so that drain
 /// progress is recorded regularly.
-const ROUND_TIME_LIMIT: Duration = Duration::from_secs(10);
+const SYNC_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The number of attempts to patch a cordon. The patch is conditional on the resourceVersion, so it
 /// can conflict with kubelet status updates.
 const PATCH_ATTEMPTS: usize = 3;
@@ -46,9 +46,9 @@ struct Evictor<'a> {
     has_evicted_dns: Mutex<bool>,
 }
 
-/// Runs one drain round: uncordons and cordons Nodes, evicts Pods, lists the Pods that remain, and
+/// Runs one node sync: uncordons and cordons Nodes, evicts Pods, lists the Pods that remain, and
 /// observes the health gates.
-pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkError> {
+pub(crate) async fn sync(api: &Client, drain: &Drain) -> Result<Drained, LinkError> {
     let mut drained = Drained::default();
     // Uncordon first, so that evicted Pods can be scheduled on these Nodes.
     for names in drain.uncordon.chunks(CONCURRENCY) {
@@ -72,7 +72,7 @@ pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkEr
         cordoned.extend(try_join_all(setting).await?);
     }
     let evictor = Evictor { api, has_evicted_dns: Mutex::new(false) };
-    let until = Instant::now() + ROUND_TIME_LIMIT;
+    let until = Instant::now() + SYNC_TIME_LIMIT;
     for (nodes, objects) in drain.drain.chunks(CONCURRENCY).zip(cordoned.chunks(CONCURRENCY)) {
         // Slow evictions on the first Nodes must not starve the others.
         let until = until.max(Instant::now() + Duration::from_secs(1));
@@ -82,12 +82,12 @@ pub(crate) async fn round(api: &Client, drain: &Drain) -> Result<Drained, LinkEr
     }
     // Only a consistent list proves that a Node is empty. Before Kubernetes 1.31, the API server
     // reads all Pods in the cluster for such a list, so these run one at a time.
-    let until = Instant::now() + ROUND_TIME_LIMIT;
+    let until = Instant::now() + SYNC_TIME_LIMIT;
     for ((left, node), object) in drained.nodes.iter_mut().zip(&drain.drain).zip(&cordoned) {
         if left.pods == 0 && Instant::now() < until {
             *left = Box::pin(evictor.drain_node(node, object, CURRENT, until)).await?;
         } else if left.pods == 0 {
-            (left.pods, left.waits_for) = (1, "the next round will check for remaining Pods".to_owned());
+            (left.pods, left.waits_for) = (1, "the next sync will check for remaining Pods".to_owned());
         }
     }
     [drained.cordoned_by_muster, drained.cordoned_by_others] = cordoned_nodes(api).await?;
@@ -131,7 +131,7 @@ impl Evictor<'_> {
             blocked.extend(why.map(|why| (why, full_name(&pod.metadata))));
         }
         let first = blocked.iter().min().map(|(why, pod)| muster_state::limits::clip(&why.describe(pod)));
-        let lists_daemons = node.is_first_round || blocked.is_empty();
+        let lists_daemons = node.is_first_sync || blocked.is_empty();
         Ok(PodsLeft {
             daemons: lists_daemons.then(|| all.iter().filter_map(pod::of_daemon_set).collect()),
             ..left(u32::try_from(blocked.len()).unwrap_or(u32::MAX), first.unwrap_or_default())
@@ -182,7 +182,7 @@ async fn evict(api: &Client, pod: &Pod, options: &DrainOptions, dry_run: bool) -
             Some(BlockReason::Terminating)
         }
         Ok(answer) => BlockReason::from_failed_eviction(&answer),
-        // One slow webhook must not abort the round. If the API server is down, a later request
+        // One slow webhook must not abort the sync. If the API server is down, a later request
         // aborts it.
         Err(error) => Some(BlockReason::Refused(error.to_string())),
     }

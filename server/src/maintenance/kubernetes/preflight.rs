@@ -17,8 +17,8 @@ use k8s_openapi::{
 use kube::{Client, core::PartialObjectMeta};
 use muster_cluster::claim::{clip_to, word};
 use muster_cluster::maintenance::drain::NAMES_MAX;
-use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Kubelets, Survey, Webhook};
-use muster_state::{ClusterId, command::RecordSurvey, record::Cluster};
+use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Inspection, Kubelets, Webhook};
+use muster_state::{ClusterId, command::RecordInspection, record::Cluster};
 
 use super::blocking_pods;
 use crate::context::Server;
@@ -82,14 +82,14 @@ impl Metrics {
 pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String> {
     let started_ms = server.store.now_ms();
     let cluster = server.store.read(|state| state.cluster(id).cloned().map(Box::new)).map_err(|it| it.to_string())?;
-    let survey = Box::pin(full_survey(server, &cluster)).await.map_err(|error| error.to_string())?;
-    let command = RecordSurvey { cluster: id.clone(), started_ms, result: Ok(survey) };
+    let inspection = Box::pin(full_inspection(server, &cluster)).await.map_err(|error| error.to_string())?;
+    let command = RecordInspection { cluster: id.clone(), started_ms, result: Ok(inspection) };
     server.store.propose(command).await.map_err(|err| err.to_string())
 }
 
 /// Fetches the cluster's current etcd members and Nodes. This is the quick check that runs between
 /// maintenance steps.
-pub(crate) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Survey, LinkError> {
+pub(crate) async fn inspection(api: &Client, etcd: &mut Observer<'_>) -> Result<Inspection, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
     let etcd = members.map(|it| EtcdStatus {
@@ -101,20 +101,20 @@ pub(crate) async fn survey(api: &Client, etcd: &mut Observer<'_>) -> Result<Surv
     let names = |wanted: fn(&NodeRow) -> bool, max| {
         nodes.iter().filter(|node| wanted(node)).take(max).map(|node| node.name.clone()).collect()
     };
-    Ok(Survey {
+    Ok(Inspection {
         etcd: etcd.collect(),
         kubelets: kubelets(&nodes),
         control_planes: names(|node| node.control_plane, ENTRIES_MAX),
         not_ready: names(|node| !node.ready, NAMES_MAX),
-        ..Survey::default()
+        ..Inspection::default()
     })
 }
 
-async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkError> {
+async fn full_inspection(server: &Server, cluster: &Cluster) -> Result<Inspection, LinkError> {
     let access = Access::new(server, cluster, Identity::Administrator("planning an upgrade"))?;
     let known = server.store.read(|state| access::destinations(state, cluster));
     let api = &access.connect(known.clone()).await?.api.client;
-    let survey = survey(api, &mut Observer::new(server, &cluster.id)).await?;
+    let inspection = inspection(api, &mut Observer::new(server, &cluster.id)).await?;
     // Each API server counts only its own requests.
     let servers = api_servers(api, known).await?;
     let clients: Vec<Client> = servers.into_iter().filter_map(|it| Some(access.client(it).ok()?.client)).collect();
@@ -122,12 +122,12 @@ async fn full_survey(server: &Server, cluster: &Cluster) -> Result<Survey, LinkE
     if responses.is_empty() {
         responses.extend(metrics(api).await);
     }
-    Ok(Survey {
+    Ok(Inspection {
         deprecated: deprecated(api, &responses).await?,
         webhooks: webhooks(api).await?,
         blocking_pods: Box::pin(blocking_pods::find(api)).await?,
         unread_api_servers: u32::try_from(clients.len().max(1) - responses.len()).unwrap_or(u32::MAX),
-        ..survey
+        ..inspection
     })
 }
 

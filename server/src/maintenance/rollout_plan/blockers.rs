@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use muster_cluster::{
     claim,
     condition::{ClusterCondition, ConditionStatus},
-    maintenance::upgrade::Survey,
+    maintenance::upgrade::Inspection,
     release::{EtcdVerdict, Release, VersionNumbers},
 };
 use muster_kubeadm::version::NEWEST_MINOR;
@@ -36,8 +36,8 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     if writable.status == ConditionStatus::False && !releases.is_empty() {
         all.push(format!("etcd refuses writes ({}): {}", writable.reason, writable.message));
     }
-    match &inputs.survey {
-        Some(survey) if inputs.changes_control_plane() => all.extend(of_survey(inputs, survey)),
+    match &inputs.inspection {
+        Some(inspection) if inputs.changes_control_plane() => all.extend(of_inspection(inputs, inspection)),
         Some(_) => {}
         None => all.push(NOT_INSPECTED.to_owned()),
     }
@@ -138,14 +138,15 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     all
 }
 
-fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     let word = |name: &String| claim::word(name);
     let mut all = Vec::new();
-    let foreign = format_names(survey.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
+    let foreign = format_names(inspection.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
     all.extend(foreign.map(|names| {
         format!("control planes without Muster's agent: {names}; install the agent, and run `muster node adopt`")
     }));
-    let not_ready = format_names(survey.not_ready.iter().filter(|name| survey.control_planes.contains(name)).map(word));
+    let not_ready =
+        format_names(inspection.not_ready.iter().filter(|name| inspection.control_planes.contains(name)).map(word));
     let not_ready = not_ready.filter(|_| !inputs.request.releases.is_empty());
     all.extend(
         not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
@@ -156,8 +157,8 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
         all.push(why);
     }
-    all.extend(survey.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
-    for kubelets in &survey.kubelets {
+    all.extend(inspection.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
+    for kubelets in &inspection.kubelets {
         // Managed machines with a disk are upgraded through every intermediate version.
         let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.upgrades_by_reboot() && it.label() == *name);
         let stays = kubelets.nodes.iter().any(|name| !inputs.is_managed_node(name) || is_diskless(name));

@@ -43,8 +43,8 @@ impl Fixture {
         let mut cluster = state.clusters[&CLUSTER.into()].clone();
         (cluster.initialised, cluster.spec.kubernetes.version) = (true, OLD.into());
         let member = |name: &str| EtcdStatus { name: name.into(), version: "3.6.12".into(), ..EtcdStatus::default() };
-        let survey = Survey { etcd: NAMES.map(member).into(), ..Survey::default() };
-        (cluster.maintenance.survey, cluster.maintenance.survey_ms) = (json!(survey).to_string(), NOW_MS);
+        let inspection = Inspection { etcd: NAMES.map(member).into(), ..Inspection::default() };
+        (cluster.maintenance.inspection, cluster.maintenance.inspection_ms) = (json!(inspection).to_string(), NOW_MS);
         Self { state, cluster, options: RolloutOptions::default() }
     }
 

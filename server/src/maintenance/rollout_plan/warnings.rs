@@ -7,7 +7,7 @@ use muster_cluster::{
     enums::SoftwareSource,
     maintenance::{
         drain::{BLOCKING_PODS_MAX, DrainOptions, Obstacle},
-        upgrade::Survey,
+        upgrade::Inspection,
     },
     release::{EtcdVerdict, VersionNumbers},
 };
@@ -23,7 +23,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     let Inputs { cluster, request, .. } = inputs;
     let mut all = Vec::new();
     all.extend(api_downtime_warning(inputs));
-    all.extend(inputs.survey.iter().flat_map(|survey| of_survey(inputs, survey)));
+    all.extend(inputs.inspection.iter().flat_map(|inspection| of_inspection(inputs, inspection)));
     all.extend(of_endpoint(inputs));
     all.extend(of_machines(inputs));
     all.extend(container_runtime_warning(inputs));
@@ -41,7 +41,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     if cluster.maintenance.paused {
         all.push(format!("maintenance is paused: nothing begins before `muster cluster resume {}`", cluster.spec.name));
     }
-    if !request.options.any_hour && !cluster.spec.maintenance.is_empty() {
+    if !request.options.ignores_window && !cluster.spec.maintenance.is_empty() {
         let now = if cluster.spec.is_in_maintenance_window(inputs.now_ms) { "" } else { ", currently closed" };
         let hours = cluster.spec.maintenance.join(", ");
         all.push(format!("nodes are updated only in the maintenance window ({hours}{now}); --now ignores it"));
@@ -81,11 +81,11 @@ fn api_downtime_warning(inputs: &Inputs<'_>) -> Option<String> {
     (times > 0).then(|| format!("{why} the API is unavailable {how_often}; Pods keep running"))
 }
 
-fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     let word = |name: &String| claim::word(name);
     let mut all = Vec::new();
     let last = inputs.last().map_or(0, |last| last.minor);
-    for api in &survey.deprecated {
+    for api in &inspection.deprecated {
         if VersionNumbers::of(&format!("{}.0", api.removed_in)).is_some_and(|removed_in| removed_in.minor <= last) {
             let name = api.api.split(' ').take(2).map(claim::word).collect::<Vec<_>>().join(" ");
             let by = format_names(api.clients.iter().map(word));
@@ -99,19 +99,19 @@ fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
             ));
         }
     }
-    if survey.unread_api_servers > 0 {
-        let unread = survey.unread_api_servers;
+    if inspection.unread_api_servers > 0 {
+        let unread = inspection.unread_api_servers;
         all.push(format!(
             "{unread} of the API servers returned no metrics: some uses of removed APIs may not be listed"
         ));
     }
-    all.extend(survey.webhooks.iter().map(|hook| match hook.node.as_str() {
+    all.extend(inspection.webhooks.iter().map(|hook| match hook.node.as_str() {
         "" => format!("webhook {} refuses requests now: no Pod serves it", word(&hook.name)),
         node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
     }));
-    all.extend(drain_warnings(inputs, survey));
+    all.extend(drain_warnings(inputs, inspection));
     let foreign = format_names(
-        survey.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
+        inspection.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
     );
     all.extend(foreign.map(|names| {
         if configuration::changes_endpoint(inputs) {
@@ -166,14 +166,14 @@ fn container_runtime_warning(inputs: &Inputs<'_>) -> Option<String> {
 }
 
 /// Lists the Pods that will block the rollout's drains, with the option that unblocks each drain.
-fn drain_warnings(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+fn drain_warnings(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     let effective = |node: &&Node| {
         let pool = inputs.cluster.spec.pool(&node.placement().filter(|_| inputs.drains(node))?.pool)?;
         Some((node.label(), inputs.request.options.drain.or(&pool.drain)))
     };
     let drained: BTreeMap<String, DrainOptions> = inputs.nodes.iter().filter_map(effective).collect();
     let mut groups: BTreeMap<(Obstacle, String), Vec<String>> = BTreeMap::new();
-    for blocking in &survey.blocking_pods {
+    for blocking in &inspection.blocking_pods {
         let Some(options) = drained.get(&blocking.node).filter(|it| !it.bypasses(blocking.obstacle)) else { continue };
         let has_selector = options.pod_selector.as_ref().is_some_and(|selector| !selector.as_str().is_empty());
         let condition = if has_selector { " (if the Pod selector matches it)" } else { "" };
@@ -191,7 +191,7 @@ fn drain_warnings(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
         format!("drains will wait for Pods {why}: {}; {} unblocks them", pods.join(", "), obstacle.option())
     };
     let mut all: Vec<String> = groups.iter().map(describe).collect();
-    let lists = survey.blocking_pods.chunk_by(|first, next| first.obstacle == next.obstacle);
+    let lists = inspection.blocking_pods.chunk_by(|first, next| first.obstacle == next.obstacle);
     let mut truncated = lists.filter(|list| list.len() >= BLOCKING_PODS_MAX);
     if truncated.any(|list| drained.values().any(|options| !options.bypasses(list[0].obstacle))) {
         all.push(format!("more Pods may block a drain: only {BLOCKING_PODS_MAX} are listed for each cause"));
@@ -217,9 +217,9 @@ fn of_machines(inputs: &Inputs<'_>) -> Vec<String> {
         let names = format_names(diskless.filter(has_source).map(Node::label));
         all.extend(names.map(|names| format!("machines without a disk are rebooted, and must then {need}: {names}")));
     }
-    let is_not_ready = |node: &Node| inputs.survey.as_ref().is_some_and(|it| it.not_ready.contains(&node.label()));
+    let is_not_ready = |node: &Node| inputs.inspection.as_ref().is_some_and(|it| it.not_ready.contains(&node.label()));
     for pool in inputs.worker_pools().filter(|pool| inputs.of_pool(pool).any(|node| inputs.drains(node))) {
-        let is_down = |node: &&Node| !node.counts_as_ready() || node.maintenance.turn.is_some() || is_not_ready(node);
+        let is_down = |node: &&Node| !node.counts_as_ready() || node.maintenance.cycle.is_some() || is_not_ready(node);
         let down = count(inputs.of_pool(pool).filter(is_down).count());
         let budget = pool.budget(count(inputs.of_pool(pool).count()));
         if down >= budget {

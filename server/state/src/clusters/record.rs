@@ -116,7 +116,7 @@ pub struct Cluster {
     /// The cluster's etcd members, once they have been observed.
     pub etcd: Option<EtcdView>,
     /// The rate limiter for events about the cluster's CSRs.
-    pub requests_told: Option<CsrEventCounter>,
+    pub csr_events: Option<CsrEventCounter>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
     /// The reason why no new control-plane node can join. Empty if one can. Existing control-plane

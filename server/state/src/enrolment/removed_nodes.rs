@@ -97,7 +97,7 @@ impl State {
             if removal.is_final {
                 return;
             }
-            node.maintenance.asked = None;
+            node.maintenance.request = None;
             node.hold(msg::removal_cancelled(), self.now_ms);
         }
         let kept = self.removed_nodes.iter().filter(|(_, removed)| removed.record.is_some());

@@ -54,7 +54,7 @@ impl BeginSnapshot {
                 (snapshots.failures, snapshots.problem) =
                     (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
             }
-            snapshots.asked_ms = context.now_ms;
+            snapshots.requested_ms = context.now_ms;
         }
         state.changes.push(Change::Cluster(id));
         Ok(())
@@ -99,7 +99,7 @@ impl RecordSnapshot {
             snapshots.discarded = Some(DiscardedSnapshot { id, revision: content.revision });
             return Ok(());
         }
-        let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.asked_ms);
+        let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.requested_ms);
         let (node, generation, servers) = (place.name, published.number, [server].into());
         let pins = BTreeSet::new();
         snapshots.kept.push(Snapshot {

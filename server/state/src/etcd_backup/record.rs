@@ -18,7 +18,7 @@ pub struct Snapshots {
     /// The encryption key pair of the etcd snapshot that is in progress, if any.
     pub pending: Option<SnapshotKey>,
     /// When a snapshot was last requested, or 0 if never.
-    pub asked_ms: u64,
+    pub requested_ms: u64,
     /// The number of consecutive failed snapshots.
     pub failures: u32,
     /// The error of the last snapshot. Empty if it succeeded.

@@ -11,7 +11,7 @@ use muster_cluster::{
     claim,
     maintenance::{
         drain::{Drain, Drained},
-        upgrade::Survey,
+        upgrade::Inspection,
     },
 };
 use serde::{Deserialize, Serialize};
@@ -146,19 +146,19 @@ impl RecordClusterVersion {
     }
 }
 
-/// Records the result of a drain round: one pass in which the leader cordons Nodes and evicts their
+/// Records the result of a node sync: one pass in which the leader cordons Nodes and evicts their
 /// Pods.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordDrain {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The Nodes that were to be drained or uncordoned, from [`State::drain_round`].
-    pub round: Drain,
-    /// When the leader started this pass of draining Nodes, in Unix milliseconds. Used to discard
+    /// The Nodes that were to be drained or uncordoned, from [`State::node_sync`].
+    pub sync: Drain,
+    /// When the leader started this node sync, in Unix milliseconds. Used to discard
     /// outdated results.
     pub started_ms: u64,
-    /// The result of the round, or the error.
+    /// The result of the sync, or the error.
     pub result: Result<Drained, String>,
 }
 
@@ -166,7 +166,7 @@ impl RecordDrain {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         if let Ok(found) = &self.result {
-            state.note_round(&self.cluster, &self.round, found, self.started_ms);
+            state.note_sync(&self.cluster, &self.sync, found, self.started_ms);
         }
         state.note_attempt(&self.cluster, self.result.err().map(|why| msg::drain_failed(&why)));
         Ok(())
@@ -176,20 +176,20 @@ impl RecordDrain {
 /// Records the result of a server's inspection of a cluster before or during maintenance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct RecordSurvey {
+pub struct RecordInspection {
     /// The cluster.
     pub cluster: ClusterId,
     /// When the inspection of the cluster started, in Unix milliseconds.
     pub started_ms: u64,
     /// The result of inspecting the cluster, or the error.
-    pub result: Result<Survey, String>,
+    pub result: Result<Inspection, String>,
 }
 
-impl RecordSurvey {
+impl RecordInspection {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
-        let noted = self.result.map(|it| state.note_survey(&self.cluster, self.started_ms.min(context.now_ms), it));
-        state.note_attempt(&self.cluster, noted.err().map(|why| msg::survey_failed(&why)));
+        let noted = self.result.map(|it| state.note_inspection(&self.cluster, self.started_ms.min(context.now_ms), it));
+        state.note_attempt(&self.cluster, noted.err().map(|why| msg::inspection_failed(&why)));
         Ok(())
     }
 }

@@ -2,7 +2,7 @@
 
 use muster_cluster::maintenance::drain::{Drained, NAMES_MAX};
 
-use super::record::{CordonCheck, Purpose, Restored, Step, Turn};
+use super::record::{CordonCheck, Cycle, Purpose, Restored, Step};
 use crate::{
     ClusterId, NodeId, Reason, State,
     message::msg,
@@ -21,12 +21,12 @@ impl State {
     /// Returns since when a Node's cordon has been waiting to be checked, set or removed, if any is.
     pub(crate) fn cordons_pending_since(&self, cluster: &Cluster) -> Option<u64> {
         let is_pending =
-            |turn: &&Turn| turn.step == Step::Uncordoning || (turn.step == Step::Draining && turn.round_ms == 0);
-        let turns = self.nodes_of(&cluster.id).filter_map(|node| node.maintenance.turn.as_ref()).filter(is_pending);
-        turns.map(|turn| turn.step_ms).chain(cluster.maintenance.cordon_check.map(|check| check.since_ms)).max()
+            |cycle: &&Cycle| cycle.step == Step::Uncordoning || (cycle.step == Step::Draining && cycle.sync_ms == 0);
+        let cycles = self.nodes_of(&cluster.id).filter_map(|node| node.maintenance.cycle.as_ref()).filter(is_pending);
+        cycles.map(|cycle| cycle.step_ms).chain(cluster.maintenance.cordon_check.map(|check| check.since_ms)).max()
     }
 
-    /// Completes the pending check with the Nodes that a drain round has listed.
+    /// Completes the pending check with the Nodes that a node sync has listed.
     pub(super) fn note_cordons(&mut self, id: &ClusterId, found: &Drained, started_ms: u64) {
         let record = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance);
         let Some(check) = record.and_then(|it| it.cordon_check.take_if(|check| check.since_ms <= started_ms)) else {
@@ -36,25 +36,25 @@ impl State {
         let (now_ms, joined) = (self.now_ms, self.nodes_of(id).filter(|node| node.has_joined()));
         for (node, name) in joined.map(|node: &Node| (node.id.clone(), node.label())).collect::<Vec<(NodeId, String)>>()
         {
-            let Some(turn) = self.nodes.get_mut(&node).map(|node| &mut node.maintenance.turn) else { continue };
+            let Some(cycle) = self.nodes.get_mut(&node).map(|node| &mut node.maintenance.cycle) else { continue };
             let is_cordoned = found.cordoned_by_muster.contains(&name);
             let is_schedulable = is_complete && !is_cordoned && !found.cordoned_by_others.contains(&name);
-            let text = match (check.restored, &mut *turn) {
+            let text = match (check.restored, &mut *cycle) {
                 // The snapshot's Pods are back on the node, even if it has its cordon.
                 (Restored::Cluster, Some(held)) if held.step == Step::Held => {
                     held.enter(Step::Draining, now_ms);
                     msg::drained_again_after_restore()
                 }
-                (Restored::Cluster, None | Some(Turn { step: Step::Verifying, .. })) if is_cordoned => {
-                    *turn = Some(Turn::new(Purpose::Drain, Step::Uncordoning, now_ms));
+                (Restored::Cluster, None | Some(Cycle { step: Step::Verifying, .. })) if is_cordoned => {
+                    *cycle = Some(Cycle::new(Purpose::Drain, Step::Uncordoning, now_ms));
                     msg::restored_cordon_removed()
                 }
                 (Restored::Records, None) if is_cordoned => {
-                    *turn = Some(Turn { stays: true, ..Turn::new(Purpose::Drain, Step::Held, now_ms) });
+                    *cycle = Some(Cycle { stays: true, ..Cycle::new(Purpose::Drain, Step::Held, now_ms) });
                     msg::cordoned_since_backup()
                 }
-                (Restored::Records, Some(Turn { step: Step::Held, .. })) if is_schedulable => {
-                    *turn = None;
+                (Restored::Records, Some(Cycle { step: Step::Held, .. })) if is_schedulable => {
+                    *cycle = None;
                     msg::uncordoned_since_backup()
                 }
                 _ => continue,

@@ -22,7 +22,7 @@ use muster_cluster::{
 
 use super::{
     SLOW_MS,
-    record::{ClusterMaintenance, Purpose, Stage, Step, Turn},
+    record::{ClusterMaintenance, Cycle, Purpose, Stage, Step},
 };
 use crate::{
     Change, ClusterId, NodeId, Reason, State, limits,
@@ -38,10 +38,10 @@ impl Cluster {
     /// Returns the effective options for a drain of `node`. In order of precedence, each option
     /// comes from the node's maintenance operation, the running rollout (if it updates the node),
     /// or the node's pool.
-    pub(super) fn drain_options(&self, node: &Node, turn: &Turn) -> DrainOptions {
-        let rollout = self.maintenance.running().filter(|_| turn.purpose == Purpose::Update);
+    pub(super) fn drain_options(&self, node: &Node, cycle: &Cycle) -> DrainOptions {
+        let rollout = self.maintenance.running().filter(|_| cycle.purpose == Purpose::Update);
         let fallbacks = rollout.map(|it| &it.options.drain).into_iter().chain(self.pool_of(node).map(|it| &it.drain));
-        fallbacks.fold(turn.drain.clone(), |options, fallback| options.or(fallback))
+        fallbacks.fold(cycle.drain.clone(), |options, fallback| options.or(fallback))
     }
 
     /// Returns the pool of `node`.
@@ -54,7 +54,7 @@ impl Cluster {
     pub(super) fn ignores_addons(&self, node: &Node) -> bool {
         let name = node.label();
         let dns = self.health.conditions.get(&DnsReady);
-        node.maintenance.turn.is_some()
+        node.maintenance.cycle.is_some()
             || dns.is_some_and(|it| !it.status.is_healthy() && it.nodes.contains(name.as_str()))
             || self.maintenance.gate.addons.as_ref().is_some_and(|problem| problem.node == name)
     }
@@ -65,7 +65,7 @@ impl ClusterMaintenance {
     /// counts only if it started after the rollout last changed these add-ons.
     pub(super) fn has_seen_addons_ready(&self) -> bool {
         let changed_ms = if self.stage() == Some(Stage::Publish) { self.moved_ms } else { self.stage_ms() };
-        self.gate.addons.is_none() && self.round_started_ms >= changed_ms
+        self.gate.addons.is_none() && self.sync_started_ms >= changed_ms
     }
 }
 
@@ -77,7 +77,7 @@ impl Node {
     }
 }
 
-impl Turn {
+impl Cycle {
     /// Records the node's DaemonSet Pods that are Ready when its drain begins. Later calls only
     /// update their container IDs, so that a container that restarts before the node reboots is not
     /// mistaken for one that started after the reboot.
@@ -116,18 +116,18 @@ impl State {
     /// Checks whether `node` is being drained, and its Pods may be evicted now.
     pub(super) fn may_evict(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let own = &node.maintenance;
-        own.turn.as_ref().is_some_and(|turn| {
-            turn.step == Step::Draining
+        own.cycle.as_ref().is_some_and(|cycle| {
+            cycle.step == Step::Draining
                 && own.failure.is_none()
-                && (turn.now || self.are_leases_renewed(cluster) || self.may_repair(cluster, node, now_ms))
+                && (cycle.now || self.are_leases_renewed(cluster) || self.may_repair(cluster, node, now_ms))
         })
     }
 
     /// Checks whether `node` must be included in the leader's next pass of draining, uncordoning
     /// and health-checking Nodes.
-    pub(super) fn is_in_round(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
-        node.maintenance.turn.as_ref().is_some_and(|turn| {
-            turn.is_round_due(now_ms) && (turn.step != Step::Draining || self.may_evict(cluster, node, now_ms))
+    pub(super) fn is_in_sync(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        node.maintenance.cycle.as_ref().is_some_and(|cycle| {
+            cycle.is_sync_due(now_ms) && (cycle.step != Step::Draining || self.may_evict(cluster, node, now_ms))
         })
     }
 
@@ -135,7 +135,7 @@ impl State {
     pub fn is_evicting(&self, cluster: &Cluster, now_ms: u64) -> bool {
         self.nodes_of(&cluster.id).any(|node| {
             self.may_evict(cluster, node, now_ms)
-                && node.maintenance.turn.as_ref().is_some_and(|it| !it.is_slow(now_ms))
+                && node.maintenance.cycle.as_ref().is_some_and(|it| !it.is_slow(now_ms))
         })
     }
 
@@ -151,13 +151,13 @@ impl State {
         }
         record.gate.restarted_ms = self.now_ms;
         record.gate.leases = [(ControllerManagerReady, None), (SchedulerReady, None)].into();
-        // The restart explains the failed rounds, so their backoff would only delay the next node.
+        // The restart explains the failed syncs, so their backoff would only delay the next node.
         (record.failures, record.retry_at_ms) = (0, 0);
         self.changes.push(Change::Cluster(cluster.id.clone()));
     }
 
     /// Records the state of the add-ons and of the controller manager and scheduler Leases, as
-    /// observed in a drain pass that started at `started_ms`.
+    /// observed in a node sync that started at `started_ms`.
     pub(super) fn note_gate(&mut self, id: &ClusterId, found: &Drained, started_ms: u64) {
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         let gate = &mut cluster.maintenance.gate;
@@ -177,20 +177,24 @@ impl State {
         let (is_renewed, closed_ms) = (gate.leases.is_empty(), gate.closed_ms);
         cluster.maintenance.moved_ms = self.now_ms;
         if is_renewed {
-            self.resume_turns(id, closed_ms);
+            self.resume_cycles(id, closed_ms);
         }
     }
 
     /// Resumes the drains and node health checks that have been suspended since `closed_ms`, while
     /// Muster waited for the controller manager and the scheduler to renew their Leases.
-    fn resume_turns(&mut self, cluster: &ClusterId, closed_ms: u64) {
-        let waiting = self.nodes_of(cluster).filter(|node| node.maintenance.turn.is_some());
+    fn resume_cycles(&mut self, cluster: &ClusterId, closed_ms: u64) {
+        let waiting = self.nodes_of(cluster).filter(|node| node.maintenance.cycle.is_some());
         for id in waiting.map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
-            let Some(turn) = self.nodes.get_mut(&id).and_then(|node| node.maintenance.turn.as_mut()) else { continue };
-            match turn.step {
+            let Some(cycle) = self.nodes.get_mut(&id).and_then(|node| node.maintenance.cycle.as_mut()) else {
+                continue;
+            };
+            match cycle.step {
                 // The suspended time must neither make the drain slow nor count towards its timeout.
-                Step::Draining if !turn.now => turn.step_ms += self.now_ms.saturating_sub(closed_ms.max(turn.step_ms)),
-                Step::Verifying => turn.round_ms = 0,
+                Step::Draining if !cycle.now => {
+                    cycle.step_ms += self.now_ms.saturating_sub(closed_ms.max(cycle.step_ms))
+                }
+                Step::Verifying => cycle.sync_ms = 0,
                 Step::Draining | Step::Drained | Step::Working | Step::Returning | Step::Uncordoning | Step::Held => {
                     continue;
                 }
@@ -207,22 +211,23 @@ impl State {
         let delay = cluster.pool_of(node).map(|pool| pool.health_gate.delay).unwrap_or_default();
         let of_addons = cluster.maintenance.gate.addons.as_ref().map(|problem| problem.message.to_message());
         let of_cluster = if self.are_leases_renewed(cluster) { of_addons } else { Some(self.lease_wait(cluster)) };
-        let turn = self.nodes.get_mut(id).and_then(|node| node.maintenance.turn.as_mut());
-        let Some(turn) = turn.filter(|turn| turn.step == Step::Verifying) else { return };
+        let cycle = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.as_mut());
+        let Some(cycle) = cycle.filter(|cycle| cycle.step == Step::Verifying) else { return };
         self.changes.push(Change::Node(id.clone()));
-        turn.round_ms = now_ms;
+        cycle.sync_ms = now_ms;
         // Only the node's own Pods restart the delay. Other nodes' maintenance closes the cluster gate.
-        turn.healthy_ms = turn.healthy_ms.filter(|_| pod.is_none());
+        cycle.healthy_ms = cycle.healthy_ms.filter(|_| pod.is_none());
         if let Some(why) = pod.map(Message::from).or(of_cluster) {
-            turn.waits_for = msg::health_gate(&why);
-            if now_ms.saturating_sub(turn.step_ms) >= SLOW_MS && !std::mem::replace(&mut turn.wait_told, true) {
-                let text = turn.waits_for.clone();
+            cycle.waits_for = msg::health_gate(&why);
+            if now_ms.saturating_sub(cycle.step_ms) >= SLOW_MS && !std::mem::replace(&mut cycle.is_wait_reported, true)
+            {
+                let text = cycle.waits_for.clone();
                 self.node_event(true, Reason::MaintenanceWaiting, text, id);
             }
-        } else if now_ms.saturating_sub(*turn.healthy_ms.get_or_insert(now_ms)) < delay.as_millis() {
-            turn.waits_for = msg::health_gate(&msg::health_gate_delay(&delay.to_string()));
+        } else if now_ms.saturating_sub(*cycle.healthy_ms.get_or_insert(now_ms)) < delay.as_millis() {
+            cycle.waits_for = msg::health_gate(&msg::health_gate_delay(&delay.to_string()));
         } else {
-            self.end_turn(id);
+            self.end_cycle(id);
         }
     }
 

@@ -49,7 +49,7 @@ messages! {
         "these Leases in kube-system have not been renewed since a control plane restarted: {leases}";
     leases_unreadable(why) = "the Leases of the controller manager and the scheduler cannot be read: {why}";
     drain_failed(why) = "the drain will be retried: {why}";
-    survey_failed(why) = "checking the cluster failed: {why}";
+    inspection_failed(why) = "checking the cluster failed: {why}";
     key_check_failed(why) = "the check of the encryption keys will be retried: {why}";
     key_change_refused(why) = "its encryption keys were not changed: {why}";
     drained_again_after_restore() = "cordoning and draining the node again, because its cluster was restored";

@@ -2,11 +2,11 @@
 
 use muster_cluster::{
     enums::Reboot,
-    maintenance::{drain::REBOOT_REQUIRED, upgrade::Survey},
+    maintenance::{drain::REBOOT_REQUIRED, upgrade::Inspection},
     release::{EtcdVerdict, VersionNumbers},
 };
 
-use super::record::{Purpose, Rollout, Step, Turn};
+use super::record::{Cycle, Purpose, Rollout, Step};
 use super::{Etcd, Machine, Needs, Request, View, poll_interval_ms};
 use crate::{
     State,
@@ -18,7 +18,7 @@ use crate::{
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
 /// current.
-const ROUND_FRESH_MS: u64 = 15_000;
+const SYNC_FRESH_MS: u64 = 15_000;
 /// How long Muster assumes that a drained Node is still empty, or that etcd members that responded
 /// are still healthy.
 const TRUSTED_MS: u64 = 60_000;
@@ -70,9 +70,9 @@ impl Node {
             || (is_diskless && upgrade.at + 1 < upgrade.releases.len())
             || (!self.has_joined() && self.has_stopped() && !self.is_returning());
         let lacks = |kind| !self.has_done(upgrade, kind);
-        // During the node's turn, the new kubelet may be installed but not running yet.
-        let is_in_turn = self.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Update);
-        let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_turn;
+        // During the node's cycle, the new kubelet may be installed but not running yet.
+        let is_in_cycle = self.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
+        let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_cycle;
         if is_left_out || was_there || self.runs_later_than(version) || !lacks(JobKind::UpdateKubelet) {
             return Needs::default();
         }
@@ -93,12 +93,12 @@ impl Cluster {
     /// Checks whether all etcd members except the one named by `but` responded, in a cluster
     /// inspection that started at or after `from_ms`.
     fn are_etcd_members_healthy(&self, from_ms: u64, but: Option<&str>) -> bool {
-        let answer = |mut survey: Survey| {
-            let had_members = !survey.etcd.is_empty();
-            survey.etcd.retain(|member| Some(member.name.as_str()) != but);
-            (had_members && survey.etcd.is_empty()) || survey.etcd_problem().is_none()
+        let answer = |mut inspection: Inspection| {
+            let had_members = !inspection.etcd.is_empty();
+            inspection.etcd.retain(|member| Some(member.name.as_str()) != but);
+            (had_members && inspection.etcd.is_empty()) || inspection.etcd_problem().is_none()
         };
-        self.survey_since(from_ms).is_some_and(|survey| self.spec.has_external_etcd() || answer(survey))
+        self.inspection_since(from_ms).is_some_and(|inspection| self.spec.has_external_etcd() || answer(inspection))
     }
 }
 
@@ -122,7 +122,7 @@ impl State {
             machines.iter().zip(nodes).filter(|(machine, node)| node.has_joined() || machine.counts_as_down());
         members.for_each(|(machine, _)| sizes[machine.pool] += 1);
         let verdict = cluster.etcd_verdict();
-        let is_round_fresh = now_ms.saturating_sub(record.round_ms) < ROUND_FRESH_MS;
+        let is_sync_fresh = now_ms.saturating_sub(record.sync_ms) < SYNC_FRESH_MS;
         // A control plane that joined late is upgraded in the next stage, before any kubelet.
         let reports_version = |node: &Node| {
             cluster.health.api_server_versions.get(&node.label()).and_then(|text| VersionNumbers::of(text)) >= version
@@ -132,7 +132,7 @@ impl State {
             stage: record.stage(),
             has_node_ahead: upgrade.is_some() && self.nodes_ahead(cluster).next().is_some(),
             paused: record.paused || cluster.safety_pause().is_some(),
-            in_hours: upgrade.is_some_and(|upgrade| upgrade.options.any_hour)
+            is_window_open: upgrade.is_some_and(|upgrade| upgrade.options.ignores_window)
                 || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
             etcd: match &verdict {
                 None | Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unknown,
@@ -159,9 +159,9 @@ impl State {
             settings_kept: configures
                 || ((drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)
                     && self.joined_control_planes(&cluster.id).all(reports_version)),
-            knows_who_is_down: is_round_fresh,
+            knows_who_is_down: is_sync_fresh,
             leases_renewed: self.are_leases_renewed(cluster),
-            addons_ready: is_round_fresh && record.has_seen_addons_ready(),
+            addons_ready: is_sync_fresh && record.has_seen_addons_ready(),
             budgets: cluster.spec.pools.iter().zip(sizes).map(|(pool, size)| pool.budget(size)).collect(),
             machines,
         }
@@ -171,31 +171,32 @@ impl State {
         let (own, place, upgrade) = (&node.maintenance, node.placement(), cluster.maintenance.running());
         // A pool cannot be removed from the spec while it has a node.
         let pool = cluster.spec.pools.iter().position(|pool| place.is_some_and(|place| place.pool == pool.name));
-        let (turn, has_joined, control_plane) = (own.turn.as_ref(), node.has_joined(), node.is_control_plane());
+        let (cycle, has_joined, control_plane) = (own.cycle.as_ref(), node.has_joined(), node.is_control_plane());
         let able = node.why_unable().is_none();
         let (record, name) = (&cluster.maintenance, place.map(|place| place.name.as_str()));
         let is_unavailable = place.is_some_and(|place| record.unavailable.contains(&place.name));
-        let is_back = |turn: &Turn| {
-            let is_ready = record.round_started_ms >= turn.step_ms && !is_unavailable;
-            let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(turn.step_ms, None);
+        let is_back = |cycle: &Cycle| {
+            let is_ready = record.sync_started_ms >= cycle.step_ms && !is_unavailable;
+            let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(cycle.step_ms, None);
             // If the reboot has not restored the API, it must not hold up the repair of other nodes.
             let was_in_vain = || {
-                turn.purpose == Purpose::Reboot
-                    && turn.step_ms + TRUSTED_MS <= now_ms
+                cycle.purpose == Purpose::Reboot
+                    && cycle.step_ms + TRUSTED_MS <= now_ms
                     && self.is_api_down(cluster, node)
             };
-            turn.step == Step::Returning
+            cycle.step == Step::Returning
                 && able
                 && ((node.counts_as_ready() && is_ready && (!control_plane || is_well())) || was_in_vain())
         };
-        // A drain round also shows whether a machine is Ready after its reboot.
-        let is_round_due = |turn: &Turn| {
+        // A node sync also shows whether a machine is Ready after its reboot.
+        let is_sync_due = |cycle: &Cycle| {
             let is_due =
-                now_ms.saturating_sub(record.round_ms) >= poll_interval_ms(now_ms.saturating_sub(turn.step_ms));
-            self.is_in_round(cluster, node, now_ms) || (turn.step == Step::Returning && is_due && !is_back(turn))
+                now_ms.saturating_sub(record.sync_ms) >= poll_interval_ms(now_ms.saturating_sub(cycle.step_ms));
+            self.is_in_sync(cluster, node, now_ms) || (cycle.step == Step::Returning && is_due && !is_back(cycle))
         };
         let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
-        let do_others_answer = |turn: &Turn| cluster.are_etcd_members_healthy(turn.step_ms.max(trusted_from_ms), name);
+        let do_others_answer =
+            |cycle: &Cycle| cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), name);
         // A node that is already drained has no Pods to evict, and may be where DNS ran.
         let is_held_back = |evicts| cluster.blocking_condition(name.unwrap_or_default(), evicts).is_some();
         Machine {
@@ -211,21 +212,21 @@ impl State {
             may_repair: self.may_repair(cluster, node, now_ms),
             ignores_addons: cluster.ignores_addons(node),
             evicts: self.may_evict(cluster, node, now_ms),
-            unsafe_to_drain: is_held_back(turn.is_none()),
+            unsafe_to_drain: is_held_back(cycle.is_none()),
             skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),
             needs: upgrade.map(|upgrade| node.needs(upgrade, version)).unwrap_or_default(),
             upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpdateKubelet)),
             needs_key_check: cluster.needs_key_check(node, now_ms),
-            asked: own.asked.as_ref().map(|asked| Request { purpose: asked.purpose, now: asked.now }),
+            request: own.request.as_ref().map(|request| Request { purpose: request.purpose, now: request.now }),
             wants_reboot: node.wants_reboot(pool.map(|at| &cluster.spec.pools[at]), now_ms),
-            turn: turn.map(|turn| (turn.purpose, turn.step)),
-            urgent: turn.is_some_and(|turn| turn.now),
-            awaits_probe: turn.is_some_and(Turn::awaits_probe),
-            slow: turn.is_some_and(|turn| turn.is_slow(now_ms)),
-            drained_long_ago: turn.is_some_and(|turn| turn.step == Step::Drained && turn.step_ms < trusted_from_ms),
-            others_answer: control_plane && turn.is_some_and(do_others_answer),
-            round_due: turn.is_some_and(is_round_due),
-            is_back: turn.is_some_and(is_back),
+            cycle: cycle.map(|cycle| (cycle.purpose, cycle.step)),
+            urgent: cycle.is_some_and(|cycle| cycle.now),
+            awaits_probe: cycle.is_some_and(Cycle::awaits_probe),
+            slow: cycle.is_some_and(|cycle| cycle.is_slow(now_ms)),
+            drained_long_ago: cycle.is_some_and(|cycle| cycle.step == Step::Drained && cycle.step_ms < trusted_from_ms),
+            others_answer: control_plane && cycle.is_some_and(do_others_answer),
+            sync_due: cycle.is_some_and(is_sync_due),
+            is_back: cycle.is_some_and(is_back),
             job: node.maintenance_job().map(|job| job.kind),
             failed: own.failure.is_some(),
             recovery: self.recovery(cluster, node, now_ms),

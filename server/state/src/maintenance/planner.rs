@@ -20,7 +20,7 @@ struct PoolCounts {
     /// The number of machines that are down, including those in maintenance.
     down: u32,
     /// The number of machines in maintenance that will finish without user action.
-    turns: u32,
+    cycles: u32,
     /// Whether the pool's canary (its first machine) has been updated and has passed its health
     /// checks, so that the others can follow in batches.
     proved: bool,
@@ -39,7 +39,7 @@ struct Planner<'a> {
     /// The control-plane nodes that are stopped, or not yet known to be healthy again.
     stopped: Vec<usize>,
     /// Whether a control-plane node is in maintenance that will finish without user action.
-    has_plane_turn: bool,
+    has_plane_cycle: bool,
     /// Whether this plan restarts a control plane, or will do so once the current drains have ended.
     restarts: bool,
     /// For each machine, by index: whether this plan already starts a job or a drain on it.
@@ -51,13 +51,13 @@ struct Planner<'a> {
 pub fn plan(view: &View) -> Plan {
     let mut planner = Planner::new(view);
     // Watch the Leases even before anything waits for them, so that the wait overlaps with others.
-    planner.plan.round = !view.leases_renewed;
+    planner.plan.sync = !view.leases_renewed;
     let is_recovering = planner.recover();
     (0..view.machines.len()).for_each(|at| planner.continue_machine(at));
     view.stage.into_iter().filter(|_| !is_recovering).for_each(|stage| planner.upgrade(stage));
     // When an upgrade ends, skipped machines count against their budgets again.
     if !is_recovering && !planner.plan.moves.contains(&Move::EndVersion) {
-        planner.begin_turns();
+        planner.begin_cycles();
     }
     planner.plan.waits.sort_unstable();
     planner.plan.waits.dedup();
@@ -67,22 +67,22 @@ pub fn plan(view: &View) -> Plan {
 impl<'a> Planner<'a> {
     fn new(view: &'a View) -> Self {
         let (mut pools, mut stopped) = (vec![PoolCounts::default(); view.budgets.len()], Vec::new());
-        let (mut has_failure, mut has_plane_turn) = (false, false);
+        let (mut has_failure, mut has_plane_cycle) = (false, false);
         for (at, machine) in view.machines.iter().enumerate() {
             let pool = &mut pools[machine.pool];
             pool.down += u32::from(machine.counts_as_down());
-            pool.turns += u32::from(machine.is_in_turn());
+            pool.cycles += u32::from(machine.is_in_cycle());
             pool.proved |= machine.upgraded && !machine.is_in_upgrade();
             pool.has_first |= machine.is_in_upgrade() && !machine.slow;
             pool.first_works |= machine.is_in_upgrade() && (machine.is_at_work() || machine.upgraded);
             has_failure |= machine.failed;
-            has_plane_turn |= machine.control_plane && machine.is_in_turn();
+            has_plane_cycle |= machine.control_plane && machine.is_in_cycle();
             if machine.control_plane && (machine.is_at_work() || machine.job.is_some_and(|job| job.lock().is_some())) {
                 stopped.push(at);
             }
         }
         let moved = vec![false; view.machines.len()];
-        Self { view, plan: Plan::default(), pools, has_failure, stopped, has_plane_turn, restarts: false, moved }
+        Self { view, plan: Plan::default(), pools, has_failure, stopped, has_plane_cycle, restarts: false, moved }
     }
 
     fn wait(&mut self, why: Wait) {
@@ -98,8 +98,8 @@ impl<'a> Planner<'a> {
     fn may_begin(&mut self, keeps_hours: bool) -> bool {
         if self.view.paused {
             self.wait(Wait::Paused);
-        } else if keeps_hours && !self.view.in_hours {
-            self.wait(Wait::Hours);
+        } else if keeps_hours && !self.view.is_window_open {
+            self.wait(Wait::Window);
         } else {
             return !self.has_failure;
         }
@@ -113,7 +113,7 @@ impl<'a> Planner<'a> {
         if self.restarts || !self.view.leases_renewed {
             self.wait(Wait::Leases);
         } else if needs_addons && !self.view.addons_ready {
-            self.plan.round = true;
+            self.plan.sync = true;
             self.wait(Wait::Addons);
         } else {
             return true;
@@ -138,8 +138,8 @@ impl<'a> Planner<'a> {
             return;
         }
         // The rollout continues once the machine is gone.
-        let is_of_turn = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) || kind.removes_node();
-        if machine.leaving.is_some() && !is_of_turn {
+        let is_of_cycle = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) || kind.removes_node();
+        if machine.leaving.is_some() && !is_of_cycle {
             return;
         }
         if !machine.able {
@@ -151,13 +151,13 @@ impl<'a> Planner<'a> {
         if needs_lock && !(self.view.leases_renewed || machine.urgent || machine.may_repair || machine.is_at_work()) {
             return self.wait(Wait::Leases);
         }
-        if machine.drained_long_ago && is_of_turn {
+        if machine.drained_long_ago && is_of_cycle {
             self.moved[at] = true;
             return self.plan.moves.push(Move::DrainAgain(at));
         }
         // Upgrade jobs check the other etcd members themselves.
         if needs_lock && matches!(kind, JobKind::Reboot | JobKind::LeaveControlPlane) && !machine.others_answer {
-            self.plan.survey = true;
+            self.plan.inspection = true;
             return self.wait(Wait::Etcd);
         }
         self.restarts |= needs_lock;
@@ -183,7 +183,7 @@ impl<'a> Planner<'a> {
         let mut is_pending = false;
         for (at, machine, (recovery, must_wait)) in pending {
             is_pending = true;
-            let ignores_pause = recovery == Recovery::Reboot && machine.asked.is_some_and(|asked| asked.now);
+            let ignores_pause = recovery == Recovery::Reboot && machine.request.is_some_and(|request| request.now);
             if machine.job.is_some() || machine.failed {
                 continue;
             } else if self.view.paused && !ignores_pause {
@@ -205,7 +205,7 @@ impl<'a> Planner<'a> {
     /// Continues the maintenance that has already started on one machine.
     fn continue_machine(&mut self, at: usize) {
         let machine = &self.view.machines[at];
-        self.plan.round |= machine.round_due;
+        self.plan.sync |= machine.sync_due;
         if self.moved[at] {
             return;
         }
@@ -222,14 +222,14 @@ impl<'a> Planner<'a> {
             Some(Leaving::Waiting) if machine.job.is_none() && !machine.failed => self.wait(Wait::Removal(at)),
             Some(Leaving::Waiting | Leaving::Allowed) | None => {}
         }
-        let Some((purpose, step)) = machine.turn else { return };
+        let Some((purpose, step)) = machine.cycle else { return };
         let pool = self.pools[machine.pool];
         let is_upgrade = purpose == Purpose::Update;
         match step {
             Step::Draining if machine.failed => {}
             Step::Draining => self.wait(if machine.evicts { Wait::Pods(at) } else { Wait::Leases }),
             Step::Drained if self.has_failure && !machine.urgent => {}
-            Step::Drained if is_upgrade && !pool.proved && pool.first_works => self.wait(Wait::First(machine.pool)),
+            Step::Drained if is_upgrade && !pool.proved && pool.first_works => self.wait(Wait::Canary(machine.pool)),
             Step::Drained if machine.awaits_probe => self.wait(Wait::Verify(at)),
             Step::Drained | Step::Working if purpose == Purpose::Remove => {
                 if machine.leaving == Some(Leaving::Allowed) {
@@ -244,7 +244,7 @@ impl<'a> Planner<'a> {
             }
             Step::Returning if machine.is_back => self.plan.moves.push(Move::Return(at)),
             Step::Returning => {
-                self.plan.survey |= machine.control_plane;
+                self.plan.inspection |= machine.control_plane;
                 self.wait(Wait::Return(at));
             }
             Step::Uncordoning => self.wait(Wait::Uncordon(at)),
@@ -326,7 +326,7 @@ impl<'a> Planner<'a> {
             Etcd::Old | Etcd::TooOld => self.wait(Wait::EtcdTooOld),
             Etcd::Unknown => self.wait(Wait::Etcd),
         }
-        self.plan.survey = true;
+        self.plan.inspection = true;
         None
     }
 
@@ -370,21 +370,21 @@ impl<'a> Planner<'a> {
     }
 
     /// Plans new drains, reboots and kubelet upgrades. User requests come first.
-    fn begin_turns(&mut self) {
+    fn begin_cycles(&mut self) {
         let view = self.view;
-        let is_free = |it: &Machine| !it.is_in_turn() && it.job.is_none() && !it.failed;
+        let is_free = |it: &Machine| !it.is_in_cycle() && it.job.is_none() && !it.failed;
         for (at, machine) in self.machines().filter(|(_, it)| is_free(it)) {
-            if let Some(asked) = machine.asked.filter(|asked| asked.now || self.may_begin(false)) {
-                self.begin(at, asked.purpose, asked.now);
+            if let Some(request) = machine.request.filter(|request| request.now || self.may_begin(false)) {
+                self.begin(at, request.purpose, request.now);
             }
         }
         let upgrades = view.stage == Some(Stage::Kubelets)
             && !view.has_node_ahead
             && view.machines.iter().all(|it| !it.needs.control_plane && !it.needs.kubeconfigs);
-        for (at, machine) in self.machines().filter(|(_, it)| is_free(it) && it.asked.is_none()) {
+        for (at, machine) in self.machines().filter(|(_, it)| is_free(it) && it.request.is_none()) {
             if upgrades && machine.needs.kubelet && !machine.needs.fetch && self.may_begin(true) {
                 self.begin(at, Purpose::Update, false);
-            } else if view.stage.is_none() && machine.wants_reboot && machine.turn.is_none() && self.may_begin(true) {
+            } else if view.stage.is_none() && machine.wants_reboot && machine.cycle.is_none() && self.may_begin(true) {
                 self.begin(at, Purpose::Reboot, false);
             }
         }
@@ -413,29 +413,29 @@ impl<'a> Planner<'a> {
         } else if machine.unsafe_to_drain && !now {
             return self.wait(Wait::Unhealthy(at));
         } else if machine.control_plane {
-            if !now && (self.has_plane_turn || (has_job && machine.hindered)) {
+            if !now && (self.has_plane_cycle || (has_job && machine.hindered)) {
                 return self.wait(Wait::Hindered(at));
             } else if purpose == Purpose::Update && !machine.may_repair && self.workers_go_first() {
                 return self.wait(Wait::Workers(at));
             }
         } else if purpose == Purpose::Update && !pool.proved && pool.has_first {
-            return self.wait(Wait::First(machine.pool));
+            return self.wait(Wait::Canary(machine.pool));
         } else if !now {
-            self.plan.round |= !self.view.knows_who_is_down;
+            self.plan.sync |= !self.view.knows_who_is_down;
             // A machine that is already down uses no additional budget.
-            if pool.turns >= budget || (pool.down >= budget && !is_counted) {
+            if pool.cycles >= budget || (pool.down >= budget && !is_counted) {
                 return self.wait(Wait::Budget(machine.pool));
             } else if !self.view.knows_who_is_down {
-                return self.wait(Wait::Round);
+                return self.wait(Wait::Sync);
             }
         }
         let is_exempt = now || (machine.may_repair && !self.restarts);
         if !is_exempt && !self.passes_gate(!machine.ignores_addons) {
             return;
         }
-        self.has_plane_turn |= machine.control_plane;
+        self.has_plane_cycle |= machine.control_plane;
         let pool = &mut self.pools[machine.pool];
-        (pool.down, pool.turns) = (pool.down + u32::from(!is_counted), pool.turns + 1);
+        (pool.down, pool.cycles) = (pool.down + u32::from(!is_counted), pool.cycles + 1);
         pool.has_first |= purpose == Purpose::Update;
         self.moved[at] = true;
         self.plan.moves.push(Move::Begin(at, purpose));

@@ -9,7 +9,7 @@
 use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, PodSelector};
 use serde::{Deserialize, Serialize};
 
-use super::record::{Purpose, Step, Turn};
+use super::record::{Cycle, Purpose, Step};
 use crate::{
     Change, NodeId, Reason, Refusal, State,
     message::{Message, msg},
@@ -43,7 +43,7 @@ pub struct ProbePod {
     pub is_pending: bool,
 }
 
-impl Turn {
+impl Cycle {
     /// Returns the [`ProbePod::id`] of the Pod that this step needs, if it needs one.
     fn probe_id(&self) -> Option<u64> {
         match (self.probe.as_ref().filter(|_| self.purpose == Purpose::Update)?, self.step, &self.boot_id) {
@@ -83,7 +83,7 @@ impl State {
         let is_updated = |other: &Node| {
             other.placement().is_some_and(|place| place.pool == pool.name)
                 && other.has_done(rollout, JobKind::UpdateKubelet)
-                && other.maintenance.turn.as_ref().is_none_or(|turn| turn.purpose != Purpose::Update)
+                && other.maintenance.cycle.as_ref().is_none_or(|cycle| cycle.purpose != Purpose::Update)
         };
         // A simulated machine has no container runtime.
         let is_simulated = node.simulated && node.sandbox_image().is_empty();
@@ -98,8 +98,8 @@ impl State {
         if let Probe::Unavailable(why) = &probe {
             self.node_event(true, Reason::MaintenanceWaiting, msg::probe_unavailable(why), id);
         }
-        if let Some(turn) = self.nodes.get_mut(id).and_then(|node| node.maintenance.turn.as_mut()) {
-            turn.probe = Some(probe);
+        if let Some(cycle) = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.as_mut()) {
+            cycle.probe = Some(probe);
         }
         self.changes.push(Change::Node(id.clone()));
     }
@@ -107,8 +107,8 @@ impl State {
     /// Returns the probe Pods that must exist in the cluster now.
     pub fn probe_pods(&self, cluster: &Cluster) -> Vec<ProbePod> {
         let pod = |node: &Node| {
-            let turn = node.maintenance.turn.as_ref().filter(|_| node.maintenance.failure.is_none())?;
-            let (id, is_pending) = (turn.probe_id()?, turn.awaits_probe());
+            let cycle = node.maintenance.cycle.as_ref().filter(|_| node.maintenance.failure.is_none())?;
+            let (id, is_pending) = (cycle.probe_id()?, cycle.awaits_probe());
             let (node_name, image) = (node.label(), node.sandbox_image().to_owned());
             Some(ProbePod { node: node.id.clone(), node_name, image, id, is_pending })
         };
@@ -119,8 +119,8 @@ impl State {
     pub fn probe_warning(&self, cluster: &Cluster) -> Option<Message> {
         let began_ms = cluster.maintenance.rollout.as_ref()?.began_ms;
         self.nodes_of(&cluster.id).find_map(|node| {
-            let turns = node.maintenance.turn.iter().chain(&node.maintenance.last);
-            turns.filter(|turn| turn.began_ms >= began_ms).find_map(|turn| match turn.probe.as_ref()? {
+            let cycles = node.maintenance.cycle.iter().chain(&node.maintenance.last);
+            cycles.filter(|cycle| cycle.began_ms >= began_ms).find_map(|cycle| match cycle.probe.as_ref()? {
                 Probe::Unavailable(why) => Some(msg::detail(&node.label(), &msg::probe_unavailable(why))),
                 Probe::Pending | Probe::Passed => None,
             })
@@ -143,8 +143,8 @@ pub struct RecordProbe {
 impl RecordProbe {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        let is_awaited = |turn: &Turn| turn.awaits_probe() && turn.probe_id() == Some(self.id);
-        let place = node.placement().filter(|_| node.maintenance.turn.as_ref().is_some_and(is_awaited));
+        let is_awaited = |cycle: &Cycle| cycle.awaits_probe() && cycle.probe_id() == Some(self.id);
+        let place = node.placement().filter(|_| node.maintenance.cycle.as_ref().is_some_and(is_awaited));
         let Some(cluster) = place.map(|place| place.cluster.clone()) else { return Ok(()) };
         let unavailable = |why: String| Probe::Unavailable(Message::from(why.as_str()));
         state.set_probe(&self.node, self.result.map_or_else(unavailable, |()| Probe::Passed));

@@ -29,18 +29,18 @@ pub struct ClusterMaintenance {
     pub safety_pauses: BTreeSet<PauseReason>,
     /// The running rollout, or else the last one.
     pub rollout: Option<Rollout>,
-    /// The last [`Survey`](muster_cluster::maintenance::upgrade::Survey) as JSON, truncated to the storage
+    /// The last [`Inspection`](muster_cluster::maintenance::upgrade::Inspection) as JSON, truncated to the storage
     /// limits.
-    pub survey: String,
+    pub inspection: String,
     /// When the last inspection of the cluster started.
-    pub survey_ms: u64,
+    pub inspection_ms: u64,
     /// The nodes that were NotReady, or cordoned by someone other than Muster, when the leader last
     /// drained Nodes.
     pub unavailable: BTreeSet<NodeName>,
-    /// When the leader last started a pass of draining Nodes, in Unix milliseconds.
-    pub round_started_ms: u64,
-    /// When the leader's last pass of draining Nodes ended.
-    pub round_ms: u64,
+    /// When the leader last started a node sync, in Unix milliseconds.
+    pub sync_started_ms: u64,
+    /// When the leader's last node sync ended.
+    pub sync_ms: u64,
     /// The error from the last try to inspect the cluster or drain Nodes. Empty if it succeeded.
     pub problem: Message,
     /// The number of consecutive failures to inspect the cluster or drain Nodes.
@@ -52,7 +52,7 @@ pub struct ClusterMaintenance {
     pub moved_ms: u64,
     /// The unfinished maintenance operations of removed nodes, by node name. Their Node objects are
     /// still cordoned, so the next node with the same name completes the operation.
-    pub left_turns: BTreeMap<NodeName, Turn>,
+    pub left_cycles: BTreeMap<NodeName, Cycle>,
     /// The leader's observations of the controller manager and scheduler Leases, and of kube-proxy
     /// and CoreDNS.
     pub gate: ClusterGate,
@@ -139,7 +139,7 @@ impl ClusterMaintenance {
 #[serde(deny_unknown_fields)]
 pub struct RolloutOptions {
     /// Whether the rollout also runs outside the cluster's maintenance windows.
-    pub any_hour: bool,
+    pub ignores_window: bool,
     /// Whether to skip the etcd snapshot before the control planes change.
     pub no_snapshot: bool,
     /// Whether to discard local changes to the nodes' files and to kubeadm's ConfigMaps.
@@ -155,7 +155,7 @@ impl RolloutOptions {
     #[must_use]
     pub fn or(&self, earlier: &Self) -> Self {
         Self {
-            any_hour: self.any_hour || earlier.any_hour,
+            ignores_window: self.ignores_window || earlier.ignores_window,
             no_snapshot: self.no_snapshot || earlier.no_snapshot,
             overwrite_drift: self.overwrite_drift || earlier.overwrite_drift,
             allow_unknown_version: self.allow_unknown_version || earlier.allow_unknown_version,
@@ -195,7 +195,7 @@ pub struct Rollout {
     /// the current Kubernetes version is rolled out.
     pub old_members: Vec<String>,
     /// The upgrade ignores cluster inspections that started before this time, in Unix milliseconds.
-    pub survey_from_ms: u64,
+    pub inspection_from_ms: u64,
     /// When the upgrade began.
     pub began_ms: u64,
     /// When the upgrade completed or was cancelled.
@@ -287,9 +287,9 @@ pub struct StageEntry {
 #[serde(deny_unknown_fields)]
 pub struct NodeMaintenance {
     /// The drain or reboot that a user has requested, until it starts.
-    pub asked: Option<MaintenanceRequest>,
+    pub request: Option<MaintenanceRequest>,
     /// The machine's current maintenance operation, from the cordon until its health gates pass.
-    pub turn: Option<Turn>,
+    pub cycle: Option<Cycle>,
     /// The error of the last maintenance job, if it failed. No new maintenance starts in the
     /// cluster until a user intervenes.
     pub failure: Option<Message>,
@@ -303,8 +303,8 @@ pub struct NodeMaintenance {
     pub skipped_in: u64,
     /// The version that the kubelet was last upgraded to. Empty if it was never upgraded.
     pub upgraded_to: String,
-    /// The machine's last completed maintenance operation. Its `round_ms` is the end time.
-    pub last: Option<Turn>,
+    /// The machine's last completed maintenance operation. Its `sync_ms` is the end time.
+    pub last: Option<Cycle>,
     /// When Muster last instructed the machine to reboot.
     pub rebooted_ms: u64,
     /// The machine's removal from its cluster, if a user has requested it.
@@ -347,7 +347,7 @@ pub enum Purpose {
 /// for the health gates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Turn {
+pub struct Cycle {
     /// The reason for the maintenance.
     pub purpose: Purpose,
     /// The current step of the maintenance operation.
@@ -369,11 +369,11 @@ pub struct Turn {
     pub step_ms: u64,
     /// When the leader last tried to drain or uncordon this machine, in Unix milliseconds. Only
     /// tries during the current maintenance step count.
-    pub round_ms: u64,
+    pub sync_ms: u64,
     /// A description of the Pod or object that blocks the current step, and why.
     pub waits_for: Message,
     /// Whether an event has already been emitted to report that the current step is blocked.
-    pub wait_told: bool,
+    pub is_wait_reported: bool,
     /// The machine's boot ID when it was instructed to reboot.
     pub boot_id: Option<String>,
     /// The DaemonSet Pods that were Ready when the drain began. `None` until they have been listed.
@@ -409,7 +409,7 @@ pub enum Step {
     Held,
 }
 
-impl Turn {
+impl Cycle {
     /// Creates a maintenance operation that starts at the given step.
     pub fn new(purpose: Purpose, step: Step, now_ms: u64) -> Self {
         Self {
@@ -421,9 +421,9 @@ impl Turn {
             began_ms: now_ms,
             drained_ms: 0,
             step_ms: now_ms,
-            round_ms: 0,
+            sync_ms: 0,
             waits_for: Message::default(),
-            wait_told: false,
+            is_wait_reported: false,
             boot_id: None,
             daemons: None,
             verifies: false,
@@ -434,9 +434,9 @@ impl Turn {
     }
 
     pub(crate) fn enter(&mut self, step: Step, now_ms: u64) {
-        (self.step, self.step_ms, self.round_ms) = (step, now_ms, 0);
+        (self.step, self.step_ms, self.sync_ms) = (step, now_ms, 0);
         (self.waits_for, self.healthy_ms) = (Message::default(), None);
-        self.wait_told &= step != Step::Verifying;
+        self.is_wait_reported &= step != Step::Verifying;
         if step == Step::Held {
             (self.purpose, self.stays) = (Purpose::Drain, true);
         }

@@ -3,7 +3,7 @@
 
 use super::{
     Recovery, SLOW_MS,
-    record::{MaintenanceRequest, Purpose, Step, Turn},
+    record::{Cycle, MaintenanceRequest, Purpose, Step},
 };
 use crate::{
     State,
@@ -64,7 +64,7 @@ impl State {
         let own = &node.maintenance;
         let is_hindered = |kind| self.blocker(node, kind, true).is_some();
         let request =
-            own.asked.as_ref().filter(|it| it.skips_drain && own.turn.as_ref().is_none_or(Turn::yields_to_reboot));
+            own.request.as_ref().filter(|it| it.skips_drain && own.cycle.as_ref().is_none_or(Cycle::yields_to_reboot));
         if let Some(request) = request.filter(|_| self.is_api_down(cluster, node)) {
             let must_wait = is_hindered(JobKind::Reboot) || self.why_etcd_must_run(cluster, node, request).is_some();
             return Some((Recovery::Reboot, must_wait));
@@ -78,7 +78,7 @@ impl State {
     }
 }
 
-impl Turn {
+impl Cycle {
     /// Checks whether a reboot without a drain may replace this operation.
     pub(super) fn yields_to_reboot(&self) -> bool {
         self.purpose == Purpose::Reboot || self.step == Step::Held || self.is_ending()

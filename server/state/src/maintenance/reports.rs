@@ -4,11 +4,11 @@ use muster_cluster::{
     JobArgument, claim,
     maintenance::{
         drain::{Drain, DrainOptions, Drained, PodsLeft},
-        upgrade::Survey,
+        upgrade::Inspection,
     },
 };
 
-use super::record::{Purpose, Restored, Step, Turn};
+use super::record::{Cycle, Purpose, Restored, Step};
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,
     message::{Message, msg},
@@ -22,7 +22,7 @@ const LISTED_MAX: usize = 64;
 const BLOCKING_PODS_LISTED_MAX: usize = 5 * muster_cluster::maintenance::drain::BLOCKING_PODS_MAX;
 /// The maximum number of unfinished maintenance operations that a cluster keeps for its removed
 /// nodes.
-const LEFT_TURNS_MAX: usize = 1_000;
+const LEFT_CYCLES_MAX: usize = 1_000;
 /// The retry backoff after a failed cluster inspection or drain, in milliseconds: `(increase per
 /// failure, maximum)`.
 const BACKOFF_MS: (u64, u64) = (1_000, 30_000);
@@ -42,11 +42,11 @@ impl State {
         if job.kind.removes_node() {
             return self.note_removal_job(job);
         }
-        if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.step == Step::Working) {
+        if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.step == Step::Working) {
             if job.kind == JobKind::Reboot {
-                turn.enter(Step::Returning, now_ms);
+                cycle.enter(Step::Returning, now_ms);
             } else if job.kind == JobKind::UpdateKubelet {
-                turn.leave(now_ms);
+                cycle.leave(now_ms);
             }
         }
         let release = cluster.maintenance.rollout.as_ref().and_then(|rollout| rollout.release());
@@ -59,7 +59,7 @@ impl State {
         if let Some(upgrade) = cluster.maintenance.running_mut().filter(|_| job.kind != JobKind::Reboot) {
             node.note_done(upgrade.run, job.kind);
             if job.kind == JobKind::UpgradeEtcd {
-                upgrade.survey_from_ms = now_ms;
+                upgrade.inspection_from_ms = now_ms;
             }
         }
         if matches!(
@@ -80,12 +80,13 @@ impl State {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
         let is_upgraded = cluster.is_some_and(|cluster| cluster.maintenance.running().is_some());
-        match &mut node.maintenance.turn {
-            Some(turn) if turn.purpose == Purpose::Update && !is_upgraded => turn.enter(Step::Held, self.now_ms),
-            turn if is_upgraded || turn.as_ref().is_some_and(|turn| turn.is_at_work()) => {
-                turn.iter_mut()
-                    .filter(|turn| turn.is_at_work())
-                    .for_each(|turn| turn.enter(Step::Working, self.now_ms));
+        match &mut node.maintenance.cycle {
+            Some(cycle) if cycle.purpose == Purpose::Update && !is_upgraded => cycle.enter(Step::Held, self.now_ms),
+            cycle if is_upgraded || cycle.as_ref().is_some_and(|cycle| cycle.is_at_work()) => {
+                cycle
+                    .iter_mut()
+                    .filter(|cycle| cycle.is_at_work())
+                    .for_each(|cycle| cycle.enter(Step::Working, self.now_ms));
                 node.maintenance.failure = Some(why.clone());
             }
             Some(_) | None => {}
@@ -102,14 +103,14 @@ impl State {
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.maintenance.failure = None;
         let is_worker = !node.is_control_plane() && !node.has_left();
-        if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.is_at_work()) {
+        if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.is_at_work()) {
             // Drain a worker again, because it may have been uncordoned since. A failed control
             // plane may have left no API server to drain it with.
-            turn.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
-            turn.boot_id = None;
-        } else if let Some(turn) = node.maintenance.turn.as_mut().filter(|turn| turn.step == Step::Draining) {
+            cycle.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
+            cycle.boot_id = None;
+        } else if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.step == Step::Draining) {
             // The drain has timed out, and gets its full time again.
-            turn.enter(Step::Draining, self.now_ms);
+            cycle.enter(Step::Draining, self.now_ms);
         }
         node.placement()
             .map(|place| place.cluster.clone())
@@ -125,7 +126,7 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
     }
 
-    /// Records whether a cluster inspection or a drain pass failed, and sets the backoff before the
+    /// Records whether a cluster inspection or a node sync failed, and sets the backoff before the
     /// next one.
     pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<Message>) {
         let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
@@ -135,52 +136,53 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
     }
 
-    pub(crate) fn note_survey(&mut self, id: &ClusterId, asked_ms: u64, mut survey: Survey) {
+    pub(crate) fn note_inspection(&mut self, id: &ClusterId, started_ms: u64, mut inspection: Inspection) {
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         // Sort control planes first, so that truncation keeps their names.
-        survey.not_ready.sort_by_key(|name| !survey.control_planes.contains(name));
-        survey.etcd.truncate(LISTED_MAX);
-        survey.deprecated.truncate(LISTED_MAX);
-        survey.webhooks.truncate(LISTED_MAX);
-        survey.kubelets.truncate(LISTED_MAX);
-        survey.blocking_pods.truncate(BLOCKING_PODS_LISTED_MAX);
-        for names in [&mut survey.control_planes, &mut survey.not_ready] {
+        inspection.not_ready.sort_by_key(|name| !inspection.control_planes.contains(name));
+        inspection.etcd.truncate(LISTED_MAX);
+        inspection.deprecated.truncate(LISTED_MAX);
+        inspection.webhooks.truncate(LISTED_MAX);
+        inspection.kubelets.truncate(LISTED_MAX);
+        inspection.blocking_pods.truncate(BLOCKING_PODS_LISTED_MAX);
+        for names in [&mut inspection.control_planes, &mut inspection.not_ready] {
             names.truncate(LISTED_MAX);
         }
-        (cluster.maintenance.survey, cluster.maintenance.survey_ms) = (serde_json::json!(survey).to_string(), asked_ms);
+        (cluster.maintenance.inspection, cluster.maintenance.inspection_ms) =
+            (serde_json::json!(inspection).to_string(), started_ms);
     }
 
     /// Records the result of one pass of draining and uncordoning Nodes. A Node's result is ignored
-    /// if the Node is not in `asked`, or has since moved to another maintenance step.
-    pub(crate) fn note_round(&mut self, id: &ClusterId, asked: &Drain, found: &Drained, started_ms: u64) {
+    /// if the Node is not in `sync`, or has since moved to another maintenance step.
+    pub(crate) fn note_sync(&mut self, id: &ClusterId, sync: &Drain, found: &Drained, started_ms: u64) {
         let known = |state: &Self, name: &str| state.index.by_name(id, &NodeName::parse(name).ok()?).cloned();
         let covered = |state: &Self, name: &str| {
-            let is_earlier = |id: &NodeId| Some(state.nodes.get(id)?.maintenance.turn.as_ref()?.step_ms <= started_ms);
+            let is_earlier = |id: &NodeId| Some(state.nodes.get(id)?.maintenance.cycle.as_ref()?.step_ms <= started_ms);
             known(state, name).filter(|id| is_earlier(id) == Some(true))
         };
-        for asked in &asked.drain {
-            let left = found.nodes.iter().find(|left| left.node == asked.name);
-            covered(self, &asked.name).into_iter().for_each(|node| self.note_pods(&node, left, &asked.options));
+        for drained in &sync.drain {
+            let left = found.nodes.iter().find(|left| left.node == drained.name);
+            covered(self, &drained.name).into_iter().for_each(|node| self.note_pods(&node, left, &drained.options));
         }
         self.note_gate(id, found, started_ms);
-        for name in asked.verify.iter().map(|check| &check.name) {
+        for name in sync.verify.iter().map(|check| &check.name) {
             if let Some((node, pod)) = covered(self, name).zip(found.verified.get(name)) {
                 self.note_verification(id, &node, pod.as_deref());
             }
         }
-        for name in &asked.uncordon {
+        for name in &sync.uncordon {
             let lifted = found.uncordoned.contains(name).then(|| found.still_cordoned.contains(name));
             covered(self, name).into_iter().for_each(|node| self.note_uncordon(&node, lifted));
         }
         self.note_cordons(id, found, started_ms);
         // A node in maintenance already counts against the budget, and a cordon must not keep its reboot from completing.
-        let has_turn = |id: NodeId| self.nodes.get(&id).is_some_and(|node| node.maintenance.turn.is_some());
-        let cordoned = found.cordoned_by_others.iter().filter(|name| !known(self, name).is_some_and(has_turn));
+        let has_cycle = |id: NodeId| self.nodes.get(&id).is_some_and(|node| node.maintenance.cycle.is_some());
+        let cordoned = found.cordoned_by_others.iter().filter(|name| !known(self, name).is_some_and(has_cycle));
         let names = found.not_ready.iter().chain(cordoned).filter_map(|name| NodeName::parse(name).ok());
         let unavailable = names.filter(|name| self.index.by_name(id, name).is_some()).collect();
         if let Some(cluster) = self.clusters.get_mut(id) {
-            (cluster.maintenance.unavailable, cluster.maintenance.round_ms) = (unavailable, self.now_ms);
-            cluster.maintenance.round_started_ms = started_ms.min(self.now_ms);
+            (cluster.maintenance.unavailable, cluster.maintenance.sync_ms) = (unavailable, self.now_ms);
+            cluster.maintenance.sync_started_ms = started_ms.min(self.now_ms);
         }
     }
 
@@ -188,13 +190,13 @@ impl State {
         let now_ms = self.now_ms;
         let own = self.nodes.get_mut(id).map(|node| &mut node.maintenance);
         let Some(own) = own.filter(|own| own.failure.is_none()) else { return };
-        let Some(turn) = own.turn.as_mut().filter(|turn| turn.step == Step::Draining) else { return };
+        let Some(cycle) = own.cycle.as_mut().filter(|cycle| cycle.step == Step::Draining) else { return };
         self.changes.push(Change::Node(id.clone()));
-        turn.round_ms = now_ms;
+        cycle.sync_ms = now_ms;
         let Some(left) = left else { return };
-        turn.drained_ms = if left.pods == 0 { now_ms } else { 0 };
-        left.daemons.iter().for_each(|daemons| turn.note_daemons(daemons));
-        let elapsed_ms = now_ms.saturating_sub(turn.step_ms);
+        cycle.drained_ms = if left.pods == 0 { now_ms } else { 0 };
+        left.daemons.iter().for_each(|daemons| cycle.note_daemons(daemons));
+        let elapsed_ms = now_ms.saturating_sub(cycle.step_ms);
         let exceeded = options.timeout.filter(|timeout| timeout.0 > 0 && elapsed_ms >= timeout.as_millis());
         if let Some(timeout) = exceeded.filter(|_| left.pods > 0) {
             let why = msg::drain_timed_out(&timeout.to_string(), &left.waits_for);
@@ -202,16 +204,16 @@ impl State {
             self.node_event(true, Reason::MaintenanceFailed, why, id);
             self.refresh_node(id);
         } else if left.pods > 0 {
-            turn.waits_for = msg::detail(&msg::pods_to_evict(&left.pods), &left.waits_for);
-            if turn.is_slow(now_ms) && !std::mem::replace(&mut turn.wait_told, true) {
-                let text = turn.waits_for.clone();
+            cycle.waits_for = msg::detail(&msg::pods_to_evict(&left.pods), &left.waits_for);
+            if cycle.is_slow(now_ms) && !std::mem::replace(&mut cycle.is_wait_reported, true) {
+                let text = cycle.waits_for.clone();
                 self.node_event(true, Reason::MaintenanceWaiting, text, id);
             }
-        } else if turn.purpose == Purpose::Drain {
-            turn.enter(Step::Held, now_ms);
+        } else if cycle.purpose == Purpose::Drain {
+            cycle.enter(Step::Held, now_ms);
             self.node_event(false, Reason::MaintenanceEnded, msg::node_drained(), id);
         } else {
-            turn.enter(Step::Drained, now_ms);
+            cycle.enter(Step::Drained, now_ms);
         }
     }
 
@@ -220,22 +222,22 @@ impl State {
     fn note_uncordon(&mut self, id: &NodeId, lifted: Option<bool>) {
         let now_ms = self.now_ms;
         let Some(own) = self.nodes.get_mut(id).map(|node| &mut node.maintenance) else { return };
-        let Some(turn) = own.turn.as_mut().filter(|turn| turn.step == Step::Uncordoning) else { return };
+        let Some(cycle) = own.cycle.as_mut().filter(|cycle| cycle.step == Step::Uncordoning) else { return };
         self.changes.push(Change::Node(id.clone()));
-        turn.round_ms = now_ms;
+        cycle.sync_ms = now_ms;
         let Some(is_cordoned) = lifted else { return };
-        turn.still_cordoned = is_cordoned;
-        if turn.verifies { turn.enter(Step::Verifying, now_ms) } else { self.end_turn(id) }
+        cycle.still_cordoned = is_cordoned;
+        if cycle.verifies { cycle.enter(Step::Verifying, now_ms) } else { self.end_cycle(id) }
     }
 
     /// Ends the maintenance operation of a node that has been uncordoned.
-    pub(super) fn end_turn(&mut self, id: &NodeId) {
+    pub(super) fn end_cycle(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
-        let Some(turn) = node.maintenance.turn.take() else { return };
-        let is_cordoned = turn.still_cordoned;
+        let Some(cycle) = node.maintenance.cycle.take() else { return };
+        let is_cordoned = cycle.still_cordoned;
         let cordon = if is_cordoned { msg::cordoned_by_other() } else { msg::node_uncordoned() };
-        let text = msg::maintenance_finished(&turn.purpose, &((self.now_ms - turn.began_ms) / 1000), &cordon);
-        node.maintenance.last = Some(Turn { daemons: None, waits_for: Message::default(), ..turn });
+        let text = msg::maintenance_finished(&cycle.purpose, &((self.now_ms - cycle.began_ms) / 1000), &cordon);
+        node.maintenance.last = Some(Cycle { daemons: None, waits_for: Message::default(), ..cycle });
         let cluster = node.placement().map(|place| place.cluster.clone());
         cluster.iter().for_each(|cluster| self.record_maintenance_progress(cluster));
         self.node_event(is_cordoned, Reason::MaintenanceEnded, text, id);
@@ -243,12 +245,14 @@ impl State {
 
     /// Saves the unfinished maintenance operation of a node that is being removed, because its Node
     /// object stays cordoned and the machine may enrol again.
-    pub(crate) fn keep_turn_of(&mut self, node: &Node) {
-        let (Some(turn), Some(place)) = (node.maintenance.turn.clone(), node.placement()) else { return };
-        let Some(left) = self.clusters.get_mut(&place.cluster).map(|it| &mut it.maintenance.left_turns) else { return };
-        left.insert(place.name.clone(), turn);
-        if left.len() > LEFT_TURNS_MAX {
-            let oldest = left.iter().min_by_key(|(_, turn)| turn.began_ms).map(|(name, _)| name.clone());
+    pub(crate) fn keep_cycle_of(&mut self, node: &Node) {
+        let (Some(cycle), Some(place)) = (node.maintenance.cycle.clone(), node.placement()) else { return };
+        let Some(left) = self.clusters.get_mut(&place.cluster).map(|it| &mut it.maintenance.left_cycles) else {
+            return;
+        };
+        left.insert(place.name.clone(), cycle);
+        if left.len() > LEFT_CYCLES_MAX {
+            let oldest = left.iter().min_by_key(|(_, cycle)| cycle.began_ms).map(|(name, _)| name.clone());
             left.retain(|name, _| Some(name) != oldest.as_ref());
         }
     }
@@ -263,19 +267,19 @@ impl State {
                 self.changes.push(Change::Cluster(cluster.id.clone()));
             }
             let record = &mut cluster.maintenance;
-            if record.running().is_some() || !std::mem::take(&mut record.left_turns).is_empty() {
+            if record.running().is_some() || !std::mem::take(&mut record.left_cycles).is_empty() {
                 record.paused = true;
-                record.left_turns.clear();
+                record.left_cycles.clear();
                 self.changes.push(Change::Cluster(cluster.id.clone()));
             }
         }
         let has_work = |node: &&mut Node| {
-            node.maintenance.turn.is_some() || node.maintenance.asked.is_some() || node.maintenance_job().is_some()
+            node.maintenance.cycle.is_some() || node.maintenance.request.is_some() || node.maintenance_job().is_some()
         };
         let mut with_removals = std::collections::BTreeSet::new();
         for node in self.nodes.values_mut().filter(has_work) {
             with_removals.extend(node.maintenance.removal.as_ref().and(node.placement()).map(|it| it.cluster.clone()));
-            (node.maintenance.asked, node.maintenance.removal) = (None, None);
+            (node.maintenance.request, node.maintenance.removal) = (None, None);
             node.hold(msg::records_may_be_outdated(), self.now_ms);
             self.changes.push(Change::Node(node.id.clone()));
         }
@@ -288,7 +292,7 @@ impl State {
     /// Requires etcd to be inspected again, because a member has joined.
     pub(crate) fn note_new_member(&mut self, id: &ClusterId) {
         if let Some(upgrade) = self.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) {
-            upgrade.survey_from_ms = self.now_ms;
+            upgrade.inspection_from_ms = self.now_ms;
             self.changes.push(Change::Cluster(id.clone()));
         }
     }
@@ -297,7 +301,7 @@ impl State {
     pub(crate) fn note_return(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
-        let is_upgrade = node.maintenance.turn.as_ref().is_some_and(|turn| turn.purpose == Purpose::Update);
+        let is_upgrade = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
         if let Some(upgrade) = cluster.and_then(|cluster| cluster.maintenance.running()).filter(|_| is_upgrade) {
             if !node.runs_at_least(muster_cluster::release::VersionNumbers::of(upgrade.version())) {
                 let runs = claim::word(node.preflight.as_ref().map_or("", |report| &report.kubelet_version));
@@ -306,7 +310,7 @@ impl State {
             }
             node.note_done(upgrade.run, JobKind::UpdateKubelet);
         }
-        node.maintenance.turn.iter_mut().for_each(|turn| turn.leave(self.now_ms));
+        node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.leave(self.now_ms));
     }
 }
 
@@ -324,15 +328,15 @@ impl Node {
     pub(crate) fn hold(&mut self, why: Message, now_ms: u64) {
         self.withdraw_jobs(Job::is_maintenance, why, now_ms);
         self.maintenance.failure = None;
-        let turn = self.maintenance.turn.as_mut().filter(|turn| !turn.is_ending());
-        turn.into_iter().for_each(|turn| turn.enter(Step::Held, now_ms));
+        let cycle = self.maintenance.cycle.as_mut().filter(|cycle| !cycle.is_ending());
+        cycle.into_iter().for_each(|cycle| cycle.enter(Step::Held, now_ms));
     }
 
     /// Removes the node from the upgrade. A node that may be partly upgraded stays cordoned, and a
     /// job that may be running is allowed to finish.
     pub(crate) fn leave_upgrade(&mut self, why: Message, now_ms: u64) {
         let is_of_reboot =
-            self.maintenance.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Reboot && it.is_at_work());
+            self.maintenance.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Reboot && it.is_at_work());
         if is_of_reboot {
             return;
         }
@@ -344,16 +348,18 @@ impl Node {
         );
         let has_job = self.maintenance_job().is_some();
         self.maintenance.failure = None;
-        let Some(turn) = self.maintenance.turn.as_mut().filter(|turn| turn.purpose == Purpose::Update) else { return };
-        match turn.step {
-            Step::Draining | Step::Drained if turn.stays => {
-                turn.purpose = Purpose::Drain;
-                turn.enter(Step::Draining, now_ms);
+        let Some(cycle) = self.maintenance.cycle.as_mut().filter(|cycle| cycle.purpose == Purpose::Update) else {
+            return;
+        };
+        match cycle.step {
+            Step::Draining | Step::Drained if cycle.stays => {
+                cycle.purpose = Purpose::Drain;
+                cycle.enter(Step::Draining, now_ms);
             }
-            Step::Draining | Step::Drained => turn.leave(now_ms),
-            Step::Working | Step::Returning if !has_job => turn.enter(Step::Held, now_ms),
+            Step::Draining | Step::Drained => cycle.leave(now_ms),
+            Step::Working | Step::Returning if !has_job => cycle.enter(Step::Held, now_ms),
             // A Pod that the update has broken must not block the rollout that repairs it.
-            Step::Uncordoning | Step::Verifying => turn.skip_verification(now_ms),
+            Step::Uncordoning | Step::Verifying => cycle.skip_verification(now_ms),
             Step::Working | Step::Returning | Step::Held => {}
         }
     }

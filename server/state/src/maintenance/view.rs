@@ -22,7 +22,7 @@ pub struct View {
     /// Whether a user or Muster has paused the cluster's maintenance.
     pub paused: bool,
     /// Whether the current time is within one of the cluster's maintenance windows.
-    pub in_hours: bool,
+    pub is_window_open: bool,
     /// Whether etcd is compatible with the Kubernetes version being rolled out.
     pub etcd: Etcd,
     /// Whether the upgrade's `old_members` list already includes every etcd member that needs an
@@ -105,11 +105,11 @@ pub struct Machine {
     /// update.
     pub needs_key_check: bool,
     /// The drain or reboot that a user has requested, if any.
-    pub asked: Option<Request>,
+    pub request: Option<Request>,
     /// Whether the machine needs a reboot and its pool allows automatic reboots.
     pub wants_reboot: bool,
     /// The purpose and step of the machine's maintenance operation, if one is in progress.
-    pub turn: Option<(Purpose, Step)>,
+    pub cycle: Option<(Purpose, Step)>,
     /// Whether the machine's maintenance continues even if another machine has failed.
     pub urgent: bool,
     /// Whether the machine's update waits for the result of a probe Pod.
@@ -122,7 +122,7 @@ pub struct Machine {
     pub others_answer: bool,
     /// Whether the machine must be included in the leader's next pass of draining and uncordoning
     /// Nodes.
-    pub round_due: bool,
+    pub sync_due: bool,
     /// Whether the machine is healthy again after its reboot.
     pub is_back: bool,
     /// The machine's open upgrade or reboot job, if any.
@@ -217,7 +217,7 @@ pub enum Wait {
     /// A user or Muster has paused the cluster's maintenance.
     Paused,
     /// The current time is outside the cluster's maintenance windows.
-    Hours,
+    Window,
     /// The machine's removal is waiting for a safety check, for etcd or for the API server.
     Removal(usize),
     /// The machine's agent cannot run an upgrade or reboot job now.
@@ -251,7 +251,7 @@ pub enum Wait {
     /// The pool's budget of unavailable machines is used up.
     Budget(usize),
     /// The rest of the pool is waiting until its first machine has been upgraded successfully.
-    First(usize),
+    Canary(usize),
     /// The etcd members are being queried, and all must respond.
     Etcd,
     /// The leader is checking that the control plane's new encryption keys keep all data readable.
@@ -265,7 +265,7 @@ pub enum Wait {
     /// The cluster's settings are being reconciled.
     Settings,
     /// The leader must first list which Nodes are unavailable.
-    Round,
+    Sync,
 }
 
 /// The planner's output.
@@ -275,30 +275,30 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// The reasons for waiting, without duplicates, most important first.
     pub waits: Vec<Wait>,
-    /// Whether the leader must run a drain round: one pass of draining and uncordoning Nodes.
-    pub round: bool,
+    /// Whether the leader must run a node sync: one pass of draining and uncordoning Nodes.
+    pub sync: bool,
     /// Whether the leader must inspect the cluster and its etcd.
-    pub survey: bool,
+    pub inspection: bool,
     /// The control plane whose change of encryption keys the leader must check.
     pub key_check: Option<usize>,
 }
 
 impl Machine {
     /// Checks whether the machine is in maintenance that will finish without user action.
-    pub fn is_in_turn(&self) -> bool {
-        self.turn.is_some_and(|(_, step)| step != Step::Held)
+    pub fn is_in_cycle(&self) -> bool {
+        self.cycle.is_some_and(|(_, step)| step != Step::Held)
     }
 
     /// Checks whether the machine counts against its pool's budget of unavailable machines.
     pub fn counts_as_down(&self) -> bool {
-        self.is_in_turn() || ((self.down || self.turn.is_some()) && !self.skipped)
+        self.is_in_cycle() || ((self.down || self.cycle.is_some()) && !self.skipped)
     }
 
     pub(super) fn is_at_work(&self) -> bool {
-        matches!(self.turn, Some((_, Step::Working | Step::Returning)))
+        matches!(self.cycle, Some((_, Step::Working | Step::Returning)))
     }
 
     pub(super) fn is_in_upgrade(&self) -> bool {
-        matches!(self.turn, Some((Purpose::Update, _)))
+        matches!(self.cycle, Some((Purpose::Update, _)))
     }
 }

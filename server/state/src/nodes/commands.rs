@@ -201,7 +201,7 @@ pub(crate) fn remove(state: &mut State, id: &NodeId, reason: Message) {
     let Some(node) = state.take_node(id) else { return };
     state.remember_removed(&node, &reason);
     state.remember_possible_member(&node);
-    state.keep_turn_of(&node);
+    state.keep_cycle_of(&node);
     node.bootstrap_token.iter().for_each(|token| state.revoke_bootstrap_token(token));
     let cluster = node.placement().map(|place| place.cluster.clone());
     if let Some(cluster) = cluster {

@@ -15,7 +15,7 @@ use crate::{
     enrolment::commands::approve_node::may_be_in_etcd,
     etcd::check_removal,
     limits,
-    maintenance::record::{Purpose, Step, Turn},
+    maintenance::record::{Cycle, Purpose, Step},
     message::{Message, msg},
     nodes::commands::remove,
     record::{Cluster, Node, Removal, RemovalStage, Replacement},
@@ -259,14 +259,14 @@ impl StartRemoval {
         removal.replacement = replacement.or(removal.replacement.take());
         if self.powered_off.contains(&node.id) {
             (removal.powered_off, removal.stage) = (true, removal.stage.max(RemovalStage::Etcd));
-            (own.asked, own.failure) = (None, None);
-            own.turn = Some(Turn::new(Purpose::Remove, Step::Working, now_ms));
+            (own.request, own.failure) = (None, None);
+            own.cycle = Some(Cycle::new(Purpose::Remove, Step::Working, now_ms));
             // This also frees the control plane lock, if the machine died during a job.
             node.withdraw_jobs(|_| true, msg::node_is_being_removed(), now_ms);
-        } else if let Some(turn) = own.turn.as_mut().filter(|turn| turn.purpose == Purpose::Remove) {
-            (turn.drain, turn.now) = (removal.drain.clone(), removal.now);
+        } else if let Some(cycle) = own.cycle.as_mut().filter(|cycle| cycle.purpose == Purpose::Remove) {
+            (cycle.drain, cycle.now) = (removal.drain.clone(), removal.now);
             if own.failure.take().is_some() {
-                turn.enter(turn.step, now_ms);
+                cycle.enter(cycle.step, now_ms);
             }
         } else {
             node.queue_removal_drain(now_ms);

@@ -120,11 +120,11 @@ impl State {
         let Some(cluster) = self.clusters.get(id) else { return };
         let old: Vec<NodeId> = self.old_control_planes(cluster).map(|node| node.id.clone()).collect();
         for node in self.nodes.values_mut().filter(|it| it.placement().is_some_and(|place| place.cluster == *id)) {
-            node.maintenance.asked = None;
+            node.maintenance.request = None;
             node.hold(why.clone(), now_ms);
             if old.contains(&node.id) {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);
-                node.maintenance.turn = None;
+                node.maintenance.cycle = None;
             }
         }
         let joining = old.iter().filter(|node| self.nodes.get(*node).is_some_and(|node| !node.has_joined()));
@@ -133,7 +133,7 @@ impl State {
         if let Some(rollout) = cluster.maintenance.running_mut() {
             (rollout.ended_ms, rollout.cancelled) = (now_ms, true);
         }
-        cluster.maintenance.left_turns.clear();
+        cluster.maintenance.left_cycles.clear();
         cluster.renewals.clear();
         cluster.snapshots.pending = None;
         cluster.etcd.iter_mut().for_each(|view| view.removals.clear());

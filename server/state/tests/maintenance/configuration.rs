@@ -72,7 +72,7 @@ impl Fleet {
     }
 }
 
-/// Returns the jobs that check `generation` on all `machines`, and then apply it on each in turn.
+/// Returns the jobs that check `generation` on all `machines`, and then apply it on each in cycle.
 pub(super) fn pass(machines: &[u8], kind: JobKind, generation: u64) -> Vec<(NodeId, JobKind, u64)> {
     let jobs = |kind| machines.iter().map(move |machine| (id(*machine), kind, generation));
     jobs(PrepareUpdate).chain(jobs(kind)).collect()
@@ -176,10 +176,10 @@ fn requesting_a_rollout_that_is_already_running_only_updates_its_options() {
     let before = fleet.world.state.clone();
     fleet.world.done(upgrade(&[]));
     assert_eq!((&fleet.world.state.clusters, &fleet.world.state.nodes), (&before.clusters, &before.nodes));
-    let options = RolloutOptions { any_hour: true, ..RolloutOptions::default() };
+    let options = RolloutOptions { ignores_window: true, ..RolloutOptions::default() };
     fleet.world.done(StartRollout { options, ..upgrade(&[]) });
     let mut expected = before.clusters[&"c1".into()].maintenance.rollout.clone().unwrap();
-    expected.options = RolloutOptions { any_hour: true, no_snapshot: true, ..RolloutOptions::default() };
+    expected.options = RolloutOptions { ignores_window: true, no_snapshot: true, ..RolloutOptions::default() };
     assert_eq!(fleet.cluster().maintenance.running(), Some(&expected));
 }
 

@@ -19,7 +19,7 @@ fn next_node_reboots_only_after_the_pods_of_the_previous_node_are_ready_and_the_
     fleet.world.done(reboot(&[4, 5]));
     fleet.run();
     let [first] = &fleet.jobs(JobKind::Reboot)[..] else { panic!("{:?}", fleet.done) };
-    let waits_for = |fleet: &Fleet| fleet.world.node(first).maintenance.turn.as_ref().unwrap().waits_for.to_string();
+    let waits_for = |fleet: &Fleet| fleet.world.node(first).maintenance.cycle.as_ref().unwrap().waits_for.to_string();
     assert!(waits_for(&fleet).ends_with("storage/disk") && fleet.waits().contains(&Wait::Budget(1)));
     fleet.world.now_ms += 600_000;
     fleet.unready_pod = None;
@@ -52,19 +52,19 @@ fn health_check_after_a_reboot_covers_only_daemon_set_pods_that_were_ready_befor
         is_ready,
     };
     fleet.world.done(reboot(&[4]));
-    fleet.begin_turn(&id(4));
+    fleet.begin_cycle(&id(4));
     for daemons in
         [[pod("ns/a", "1", true), pod("ns/b", "1", false)], [pod("ns/a", "2", false), pod("ns/b", "2", true)]]
     {
-        let mut round = fleet.round();
-        round.result.as_mut().unwrap().nodes[0].daemons = Some(daemons.into());
-        fleet.world.done(round);
+        let mut sync = fleet.sync();
+        sync.result.as_mut().unwrap().nodes[0].daemons = Some(daemons.into());
+        fleet.world.done(sync);
         fleet.world.now_ms += 1_000;
     }
     fleet.has_budget = false;
     fleet.run();
     fleet.world.now_ms += 60_000;
-    let check = fleet.round().round.verify.remove(0);
+    let check = fleet.sync().sync.verify.remove(0);
     assert_eq!((check.daemons, check.has_rebooted), (vec![pod("ns/a", "2", true)], true));
 }
 
@@ -106,9 +106,9 @@ fn control_plane_reboot_waits_briefly_for_a_running_drain_and_then_suspends_that
     fleet.world.now_ms += 30_000;
     let job = fleet.run_to(&id(1), JobKind::Reboot);
     fleet.world.now_ms += 300_000;
-    assert_eq!(fleet.round().round.drain, []);
+    assert_eq!(fleet.sync().sync.drain, []);
     fleet.execute(&job);
-    assert_eq!(fleet.round().round.drain, [], "the Leases have not been renewed yet");
+    assert_eq!(fleet.sync().sync.drain, [], "the Leases have not been renewed yet");
     fleet.run();
     assert_eq!(fleet.world.node(&id(4)).maintenance.failure, None, "the suspension does not count for the timeout");
     fleet.has_budget = false;

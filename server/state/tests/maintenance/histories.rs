@@ -52,15 +52,15 @@ fn needs(machine: &Machine) -> Needs {
 
 fn is_stopped(machine: &Machine) -> bool {
     let has_job = machine.job.is_some_and(|job| job != JobKind::PrepareUpdate);
-    machine.control_plane && (has_job || matches!(machine.turn, Some((_, Step::Working | Step::Returning))))
+    machine.control_plane && (has_job || matches!(machine.cycle, Some((_, Step::Working | Step::Returning))))
 }
 
 fn is_restarting(machine: &Machine) -> bool {
     machine.control_plane && machine.job.is_some_and(|job| job != JobKind::PrepareUpdate)
 }
 
-fn is_in_turn(machine: &Machine) -> bool {
-    !matches!(machine.turn, None | Some((_, Step::Held)))
+fn is_in_cycle(machine: &Machine) -> bool {
+    !matches!(machine.cycle, None | Some((_, Step::Held)))
 }
 
 impl History {
@@ -70,7 +70,7 @@ impl History {
         (0..1 + new.random_below(3)).for_each(|_| new.add(0));
         (0..new.random_below(8)).for_each(|at| new.add(1 + usize::from(at % 3 == 2)));
         (new.etcd, new.versions_left) = (if new.is_one_in(3) { Etcd::Old } else { Etcd::Fit }, new.random_below(3));
-        new.view.in_hours = true;
+        new.view.is_window_open = true;
         new.next_version();
         new
     }
@@ -112,7 +112,7 @@ impl History {
     }
 
     fn down(&self, pool: usize) -> u32 {
-        let is_down = |it: &&Machine| is_in_turn(it) || (!it.skipped && (it.down || it.turn.is_some()));
+        let is_down = |it: &&Machine| is_in_cycle(it) || (!it.skipped && (it.down || it.cycle.is_some()));
         self.view.machines.iter().filter(|it| it.pool == pool).filter(is_down).count() as u32
     }
 
@@ -127,19 +127,19 @@ impl History {
             1 => machine.down |= !machine.control_plane,
             2 => self.blocked ^= 1 << at,
             3 => self.view.paused = is_rare,
-            4 => self.view.in_hours = !is_rare,
+            4 => self.view.is_window_open = !is_rare,
             5 => self.has_other_work = is_rare && !is_any_stopped,
             6 if !machine.failed && machine.leaving.is_none() => {
-                machine.asked = Some(Request { purpose: Purpose::Reboot, now })
+                machine.request = Some(Request { purpose: Purpose::Reboot, now })
             }
-            7 if machine.turn.is_none() && machine.leaving.is_none() => {
-                machine.asked = Some(Request { purpose: Purpose::Drain, now })
+            7 if machine.cycle.is_none() && machine.leaving.is_none() => {
+                machine.request = Some(Request { purpose: Purpose::Drain, now })
             }
             8 => machine.wants_reboot = true,
             9 if is_rare
                 && is_upgraded
                 && !machine.control_plane
-                && machine.turn.is_none()
+                && machine.cycle.is_none()
                 && machine.leaving.is_none() =>
             {
                 (machine.skipped, machine.needs, machine.job, machine.failed) = (true, Needs::default(), None, false);
@@ -154,8 +154,8 @@ impl History {
             23 => self.are_leases_stuck = is_rare,
             24 => (self.are_addons_rolling, self.view.addons_ready) = (is_rare, false),
             // The first control plane stays, as the state machine requires.
-            25 if at > 0 && machine.turn.is_none() && machine.job.is_none() && !machine.failed => {
-                machine.asked = Some(Request { purpose: Purpose::Remove, now });
+            25 if at > 0 && machine.cycle.is_none() && machine.job.is_none() && !machine.failed => {
+                machine.request = Some(Request { purpose: Purpose::Remove, now });
                 machine.leaving = Some(if is_rare { Leaving::Waiting } else { Leaving::Allowed });
             }
             13..=19 => self.repair(at),
@@ -167,7 +167,7 @@ impl History {
         let machine = &mut self.view.machines[at];
         (machine.able, machine.down, machine.failed) = (true, false, false);
         machine.leaving = machine.leaving.map(|it| if it == Leaving::Waiting { Leaving::Allowed } else { it });
-        if let Some((_, step @ Step::Held)) = &mut machine.turn {
+        if let Some((_, step @ Step::Held)) = &mut machine.cycle {
             *step = Step::Uncordoning;
         }
         self.blocked &= !(1 << at);
@@ -178,7 +178,7 @@ impl History {
         let has_restart = self.view.machines.iter().any(is_restarting);
         self.view.leases_renewed = !self.awaits_leases && !has_restart;
         for (at, machine) in self.view.machines.iter_mut().enumerate() {
-            let step = machine.turn.map(|(_, step)| step);
+            let step = machine.cycle.map(|(_, step)| step);
             machine.hindered =
                 machine.control_plane && (self.has_other_work || planes_down > usize::from(!machine.able));
             let is_degraded = self.unhealthy.is_some_and(|named| named & (1 << at) == 0);
@@ -188,7 +188,7 @@ impl History {
             machine.ignores_addons = step.is_some();
             machine.evicts =
                 step == Some(Step::Draining) && (machine.urgent || machine.may_repair || self.view.leases_renewed);
-            machine.round_due = machine.evicts || matches!(step, Some(Step::Uncordoning | Step::Verifying));
+            machine.sync_due = machine.evicts || matches!(step, Some(Step::Uncordoning | Step::Verifying));
             machine.slow = step == Some(Step::Draining) && self.blocked & (1 << at) != 0;
             machine.drained_long_ago &= step == Some(Step::Drained);
             machine.others_answer &= machine.job.is_none() && step.is_some();
@@ -246,7 +246,7 @@ impl History {
         if matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane) {
             assert!(view.has_snapshot && !machine.needs.fetch, "stopped without an etcd snapshot or its binaries");
             assert!(
-                !view.paused && view.in_hours && !has_failure,
+                !view.paused && view.is_window_open && !has_failure,
                 "a control plane is upgraded while maintenance is blocked"
             );
             assert!(!machine.degraded, "a control plane is stopped in an unhealthy cluster");
@@ -255,13 +255,13 @@ impl History {
                 "upgrade to etcd 3.6 without the intermediate version"
             );
         } else if kind != JobKind::PrepareUpdate {
-            let (purpose, step) = machine.turn.expect("stopped without a turn");
+            let (purpose, step) = machine.cycle.expect("stopped without a cycle");
             assert!(!machine.drained_long_ago, "stopped, and may have Pods again");
             assert!(step == Step::Working || (step == Step::Drained && (machine.urgent || !has_failure)));
             let pool = || view.machines.iter().filter(|it| it.pool == machine.pool);
-            let is_updating = |it: &Machine| matches!(it.turn, Some((Purpose::Update, _)));
+            let is_updating = |it: &Machine| matches!(it.cycle, Some((Purpose::Update, _)));
             let is_tried =
-                |it: &Machine| is_updating(it) && !matches!(it.turn, Some((_, Step::Draining | Step::Drained)));
+                |it: &Machine| is_updating(it) && !matches!(it.cycle, Some((_, Step::Draining | Step::Drained)));
             let is_second = purpose == Purpose::Update && step == Step::Drained && pool().any(is_tried);
             assert!(
                 !is_second || pool().any(|it| it.upgraded && !is_updating(it)),
@@ -272,12 +272,13 @@ impl History {
 
     fn begin(&mut self, at: usize, purpose: Purpose) {
         let (before, machine) = (self.down(self.view.machines[at].pool), self.view.machines[at]);
-        let (now, budget) = (machine.asked.is_some_and(|asked| asked.now), self.view.budgets[machine.pool]);
-        let is_held = purpose == Purpose::Drain || machine.turn.is_some();
+        let (now, budget) = (machine.request.is_some_and(|request| request.now), self.view.budgets[machine.pool]);
+        let is_held = purpose == Purpose::Drain || machine.cycle.is_some();
         self.stays = self.stays & !(1 << at) | u32::from(is_held) << at;
-        self.view.machines[at] = Machine { turn: Some((purpose, Step::Draining)), asked: None, urgent: now, ..machine };
+        self.view.machines[at] =
+            Machine { cycle: Some((purpose, Step::Draining)), request: None, urgent: now, ..machine };
         let all = &self.view.machines;
-        assert!(!is_in_turn(&machine) && machine.job.is_none(), "two things at once on one machine");
+        assert!(!is_in_cycle(&machine) && machine.job.is_none(), "two things at once on one machine");
         if purpose == Purpose::Update {
             assert!(all.iter().all(|it| !it.needs.control_plane), "a kubelet before an API server");
             assert!(self.view.settings_kept && !machine.needs.fetch);
@@ -285,12 +286,12 @@ impl History {
         if !now {
             self.check_gate(&machine, purpose);
             assert!(!machine.unsafe_to_drain, "a drain in an unhealthy cluster");
-            let turns = all.iter().filter(|it| it.pool == machine.pool && is_in_turn(it)).count() as u32;
-            assert!(turns <= budget, "more turns than the budget");
+            let cycles = all.iter().filter(|it| it.pool == machine.pool && is_in_cycle(it)).count() as u32;
+            assert!(cycles <= budget, "more cycles than the budget");
             let is_within = self.view.knows_who_is_down && self.down(machine.pool) <= budget.max(before);
             assert!(machine.control_plane || is_within, "more machines down than the budget");
-            assert!(!self.view.paused && all.iter().all(|it| !it.failed), "a turn in a pause or after a failure");
-            assert!(self.view.in_hours || machine.asked.is_some(), "a turn outside of the hours");
+            assert!(!self.view.paused && all.iter().all(|it| !it.failed), "a cycle in a pause or after a failure");
+            assert!(self.view.is_window_open || machine.request.is_some(), "a cycle outside of the hours");
         }
     }
 
@@ -319,13 +320,13 @@ impl History {
                 let machine = &mut self.view.machines[at];
                 machine.job = Some(kind);
                 if matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot) || kind.removes_node() {
-                    machine.turn = machine.turn.map(|(purpose, _)| (purpose, Step::Working));
+                    machine.cycle = machine.cycle.map(|(purpose, _)| (purpose, Step::Working));
                 }
             }
             Move::Begin(at, purpose) => self.begin(at, purpose),
             Move::DrainAgain(at) => {
                 let machine = &mut self.view.machines[at];
-                machine.turn = machine.turn.map(|(purpose, _)| (purpose, Step::Draining));
+                machine.cycle = machine.cycle.map(|(purpose, _)| (purpose, Step::Draining));
             }
             Move::Return(at) => self.finish(at),
             Move::RebootUndrained(_) => panic!("the API is never down"),
@@ -343,12 +344,12 @@ impl History {
 
     fn finish(&mut self, at: usize) {
         let machine = &mut self.view.machines[at];
-        let (purpose, _) = machine.turn.expect("a turn");
+        let (purpose, _) = machine.cycle.expect("a cycle");
         if purpose == Purpose::Update {
             (machine.needs.kubelet, machine.upgraded) = (false, true);
         }
         let stays = self.stays & (1 << at) != 0;
-        machine.turn = Some(if stays { (Purpose::Drain, Step::Held) } else { (purpose, Step::Uncordoning) });
+        machine.cycle = Some(if stays { (Purpose::Drain, Step::Held) } else { (purpose, Step::Uncordoning) });
     }
 
     fn end_job(&mut self, at: usize, kind: JobKind) {
@@ -365,7 +366,7 @@ impl History {
                 (machine.needs.etcd, self.view.etcd) = (false, Etcd::Unknown);
                 self.etcd = if self.view.machines.iter().any(|it| it.needs.etcd) { Etcd::Old } else { Etcd::Fit };
             }
-            _ => (machine.turn, machine.wants_reboot) = (machine.turn.map(|(it, _)| (it, Step::Returning)), false),
+            _ => (machine.cycle, machine.wants_reboot) = (machine.cycle.map(|(it, _)| (it, Step::Returning)), false),
         }
     }
 
@@ -373,7 +374,8 @@ impl History {
     /// left.
     fn step(&mut self) -> bool {
         let plan = self.plan();
-        let has_work = |it: &Machine| is_in_turn(it) || it.asked.is_some() || (it.wants_reboot && it.turn.is_none());
+        let has_work =
+            |it: &Machine| is_in_cycle(it) || it.request.is_some() || (it.wants_reboot && it.cycle.is_none());
         let has_work = self.view.stage.is_some() || self.view.machines.iter().any(has_work);
         assert!(
             !has_work || !plan.moves.is_empty() || !plan.waits.is_empty(),
@@ -381,24 +383,24 @@ impl History {
         );
         let made = if self.ends() { plan.moves.len() } else { self.random_below(1 + plan.moves.len() as u32) as usize };
         plan.moves[..made].iter().for_each(|next| self.make(*next));
-        let has_round = plan.round && self.ends();
-        self.view.knows_who_is_down |= has_round;
-        self.awaits_leases &= !has_round || self.are_leases_stuck;
-        self.view.addons_ready |= has_round && !self.are_addons_rolling;
+        let has_sync = plan.sync && self.ends();
+        self.view.knows_who_is_down |= has_sync;
+        self.awaits_leases &= !has_sync || self.are_leases_stuck;
+        self.view.addons_ready |= has_sync && !self.are_addons_rolling;
         let holds_gate = self.view.leases_renewed && self.view.addons_ready;
-        self.view.etcd = if plan.survey && self.ends() { self.etcd } else { self.view.etcd };
+        self.view.etcd = if plan.inspection && self.ends() { self.etcd } else { self.view.etcd };
         self.view.has_snapshot |= plan.waits.contains(&Wait::Snapshot) && self.ends();
         self.view.settings_kept |= plan.waits.contains(&Wait::Settings) && self.ends();
         for at in 0..self.view.machines.len() {
-            self.view.machines[at].others_answer |= plan.survey;
-            let Machine { job, able, turn, round_due, slow, .. } = self.view.machines[at];
-            self.view.machines[at].turn = match turn.filter(|_| has_round && round_due && !slow) {
+            self.view.machines[at].others_answer |= plan.inspection;
+            let Machine { job, able, cycle, sync_due, slow, .. } = self.view.machines[at];
+            self.view.machines[at].cycle = match cycle.filter(|_| has_sync && sync_due && !slow) {
                 Some((Purpose::Drain, Step::Draining)) => Some((Purpose::Drain, Step::Held)),
                 Some((purpose, Step::Draining)) => Some((purpose, Step::Drained)),
                 Some((Purpose::Drain, Step::Uncordoning)) => None,
                 Some((purpose, Step::Uncordoning)) => Some((purpose, Step::Verifying)),
                 Some((_, Step::Verifying)) if holds_gate && self.blocked & (1 << at) == 0 => None,
-                _ => turn,
+                _ => cycle,
             };
             if let Some(kind) = job.filter(|_| able && self.ends()) {
                 self.end_job(at, kind);
@@ -416,7 +418,7 @@ impl History {
             self.disturb();
             self.step();
         }
-        (self.is_calm, self.has_other_work, self.view.paused, self.view.in_hours) = (true, false, false, true);
+        (self.is_calm, self.has_other_work, self.view.paused, self.view.is_window_open) = (true, false, false, true);
         (self.unhealthy, self.is_dns_down, self.are_leases_stuck, self.are_addons_rolling) =
             (None, false, false, false);
         let has_ended = (0..STEPS.1).any(|_| {
@@ -431,7 +433,7 @@ impl History {
 #[expect(clippy::disallowed_methods, reason = "how long the test runs")]
 fn maintenance_respects_disruption_limits_and_finishes_under_random_event_sequences() {
     let histories = std::env::var("MAINTENANCE_HISTORIES").map_or(3_000, |count| count.parse().expect("a number"));
-    // Regression seed: a turn started in the same plan that ended an upgrade, while a machine was
+    // Regression seed: a cycle started in the same plan that ended an upgrade, while a machine was
     // skipped.
     for seed in (0..histories).chain([10_941]) {
         let mut history = History::new(seed);

@@ -32,13 +32,13 @@ fn manually_drained_node_counts_towards_max_unavailable_until_it_is_uncordoned()
 fn drain_result_is_ignored_for_nodes_that_were_not_part_of_that_drain() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
-    fleet.begin_turn(&id(4));
-    let round = fleet.round();
+    fleet.begin_cycle(&id(4));
+    let sync = fleet.sync();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(5)) });
     fleet.advance();
     let other = PodsLeft { node: fleet.world.node(&id(5)).label(), ..PodsLeft::default() };
     let found = Drained { nodes: vec![other], not_ready: vec!["stranger".into()], ..Drained::default() };
-    fleet.world.done(RecordDrain { result: Ok(found), ..round });
+    fleet.world.done(RecordDrain { result: Ok(found), ..sync });
     assert_eq!([4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Draining); 2]);
     assert!(fleet.cluster().maintenance.unavailable.is_empty());
 }
@@ -47,16 +47,16 @@ fn drain_result_is_ignored_for_nodes_that_were_not_part_of_that_drain() {
 fn failed_drain_or_cluster_inspection_is_retried_with_backoff() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
-    fleet.begin_turn(&id(4));
+    fleet.begin_cycle(&id(4));
     assert!(fleet.due().0);
-    fleet.world.done(RecordDrain { result: Err("403".into()), ..fleet.round() });
+    fleet.world.done(RecordDrain { result: Err("403".into()), ..fleet.sync() });
     assert_eq!(
         (fleet.cluster().maintenance.problem.to_string().as_str(), fleet.due().0),
         ("the drain will be retried: 403", false)
     );
-    fleet.world.done(RecordSurvey { result: Err("timeout".into()), ..fleet.survey() });
+    fleet.world.done(RecordInspection { result: Err("timeout".into()), ..fleet.inspection() });
     let record = &fleet.cluster().maintenance;
-    assert_eq!((record.failures, record.retry_at_ms - fleet.world.now_ms, record.survey_ms), (2, 2_000, 0));
+    assert_eq!((record.failures, record.retry_at_ms - fleet.world.now_ms, record.inspection_ms), (2, 2_000, 0));
     assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
     fleet.run();
     assert_eq!(
@@ -69,12 +69,12 @@ fn failed_drain_or_cluster_inspection_is_retried_with_backoff() {
 fn outdated_drain_result_does_not_mark_a_node_as_drained() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
-    fleet.begin_turn(&id(4));
-    let early = fleet.round();
+    fleet.begin_cycle(&id(4));
+    let early = fleet.sync();
     fleet.world.done(ask(NodeAction::Uncordon, &id(4)));
     fleet.run();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
-    fleet.begin_turn(&id(4));
+    fleet.begin_cycle(&id(4));
     fleet.world.done(early.clone());
     assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
     fleet.world.done(RecordDrain { started_ms: fleet.world.now_ms, ..early });
@@ -86,7 +86,7 @@ fn readiness_observed_before_a_reboot_does_not_count_as_readiness_after_it() {
     let mut fleet = Fleet::new();
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     let job = fleet.run_to(&id(4), JobKind::Reboot);
-    let early = fleet.round();
+    let early = fleet.sync();
     fleet.world.now_ms += 1_000;
     fleet.execute(&job);
     fleet.world.done(early);
@@ -238,7 +238,7 @@ fn user_can_cancel_an_automatic_reboot_and_skip_a_worker_that_is_stuck_rebooting
     fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
     let finding = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
     fleet.send_hello(&id(5), OLD, |hello| hello.preflight.findings.push(finding));
-    fleet.begin_turn(&id(5));
+    fleet.begin_cycle(&id(5));
     fleet.world.done(ask(NodeAction::Uncordon, &id(5)));
     fleet.world.done(ask(NodeAction::Reboot, &id(4)));
     fleet.run_to(&id(4), JobKind::Reboot);
@@ -254,7 +254,7 @@ fn user_can_cancel_an_automatic_reboot_and_skip_a_worker_that_is_stuck_rebooting
 fn node_is_drained_again_if_its_reboot_does_not_start_soon_after_the_drain() {
     let mut fleet = Fleet::new();
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
-    fleet.begin_turn(&id(4));
+    fleet.begin_cycle(&id(4));
     fleet.run_leader_work();
     assert_eq!(fleet.step(&id(4)), Some(Step::Drained));
     fleet.world.now_ms += 61_000;
@@ -268,8 +268,8 @@ fn restore_from_backup_pauses_running_maintenance() {
     fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(1), JobKind::UpdateKubelet);
     crate::restoring::restore(&mut fleet.world);
-    let turns = fleet.world.state.nodes.values().filter_map(|node| node.maintenance.turn.as_ref());
-    assert_eq!(turns.map(|turn| turn.step).collect::<Vec<_>>(), [Step::Held; 2]);
+    let cycles = fleet.world.state.nodes.values().filter_map(|node| node.maintenance.cycle.as_ref());
+    assert_eq!(cycles.map(|cycle| cycle.step).collect::<Vec<_>>(), [Step::Held; 2]);
     assert!(fleet.cluster().maintenance.paused);
 }
 

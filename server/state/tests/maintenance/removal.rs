@@ -94,18 +94,18 @@ impl Model {
         for removal in self.fleet.cluster().etcd.clone().unwrap_or_default().removals {
             self.remove_member(removal.member.trim_start_matches("id-"));
         }
-        let (round, survey) = self.fleet.due();
-        if round {
-            self.fleet.world.done(self.fleet.round());
+        let (sync, inspection) = self.fleet.due();
+        if sync {
+            self.fleet.world.done(self.fleet.sync());
         }
-        if survey {
+        if inspection {
             let status = |(name, runs): (&String, &bool)| EtcdStatus {
                 name: name.clone(),
                 version: if *runs { "3.7.0" } else { "" }.into(),
                 ..EtcdStatus::default()
             };
-            let result = Ok(Survey { etcd: self.voters.iter().map(status).collect(), ..Survey::default() });
-            self.fleet.world.done(RecordSurvey { result, ..self.fleet.survey() });
+            let result = Ok(Inspection { etcd: self.voters.iter().map(status).collect(), ..Inspection::default() });
+            self.fleet.world.done(RecordInspection { result, ..self.fleet.inspection() });
         }
         let gone = self.fleet.cluster().nodes_to_delete.clone();
         for name in &gone {
@@ -192,7 +192,7 @@ fn worker_is_drained_and_reset_before_its_node_is_deleted() {
     model.fleet.world.done(removal(&[4]));
     model.run();
     assert!(model.is_gone(4) && !model.objects.contains(&name) && model.reset == [name]);
-    assert!(model.fleet.cluster().maintenance.left_turns.is_empty());
+    assert!(model.fleet.cluster().maintenance.left_cycles.is_empty());
 }
 
 #[test]

@@ -71,11 +71,11 @@ fn cordons_and_records_agree_again_after_either_was_restored() {
         let check = CordonCheck { restored, since_ms: fleet.world.now_ms };
         fleet.world.state.clusters.get_mut(&"c1".into()).unwrap().maintenance.cordon_check = Some(check);
         assert!(fleet.due().0);
-        let mut round = fleet.round();
-        round.result.as_mut().unwrap().cordoned_by_muster = vec![fleet.world.node(&id(5)).label()];
-        fleet.world.done(RecordDrain { started_ms: check.since_ms - 1, ..round.clone() });
+        let mut sync = fleet.sync();
+        sync.result.as_mut().unwrap().cordoned_by_muster = vec![fleet.world.node(&id(5)).label()];
+        fleet.world.done(RecordDrain { started_ms: check.since_ms - 1, ..sync.clone() });
         assert_eq!([4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Held), None], "that list is too old");
-        fleet.world.done(round);
+        fleet.world.done(sync);
         assert_eq!([4, 5].map(|it| fleet.step(&id(it))), expected);
     }
 }

@@ -88,7 +88,7 @@ pub(super) async fn plan(
         return Ok(None);
     }
     start.from.clone_from(&plan.from);
-    start.options.any_hour |= !plan.disruptive && !plan.unchanged;
+    start.options.ignores_window |= !plan.disruptive && !plan.unchanged;
     let plan = api::render(plan, &start);
     command.rollout = Some(start);
     Ok(Some(plan))

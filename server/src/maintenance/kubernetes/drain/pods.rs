@@ -56,7 +56,7 @@ impl BlockReason {
         match answer.code {
             404 if answer.body["kind"] == "Status" => None,
             429 if answer.body["details"]["causes"][0]["reason"] == "DisruptionBudget" => Some(Self::Budget(message)),
-            // The Pod was replaced by another with the same name. The next round finds out where it
+            // The Pod was replaced by another with the same name. The next sync finds out where it
             // runs.
             409 => Some(Self::Terminating),
             _ if message.contains("more than one PodDisruptionBudget") => Some(Self::TwoBudgets),

@@ -98,7 +98,7 @@ impl CreateCluster {
             link: None,
             health: crate::record::ClusterHealth::default(),
             rbac_installed: false,
-            requests_told: None,
+            csr_events: None,
             etcd: None,
             credentials: self.credentials,
             workers_only: limits::clip(&self.workers_only),

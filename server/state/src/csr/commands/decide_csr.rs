@@ -158,15 +158,15 @@ fn emit_rate_limited_event(
     node: Option<NodeId>,
 ) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
-    let told = cluster.requests_told.get_or_insert_default();
-    if context.now_ms.saturating_sub(told.since_ms) >= MINUTE_MS {
-        *told = CsrEventCounter { since_ms: context.now_ms, count: 0 };
+    let counter = cluster.csr_events.get_or_insert_default();
+    if context.now_ms.saturating_sub(counter.since_ms) >= MINUTE_MS {
+        *counter = CsrEventCounter { since_ms: context.now_ms, count: 0 };
     }
-    if told.count > limits::CSR_EVENTS_MAX {
+    if counter.count > limits::CSR_EVENTS_MAX {
         return;
     }
-    told.count += 1;
-    if told.count <= limits::CSR_EVENTS_MAX {
+    counter.count += 1;
+    if counter.count <= limits::CSR_EVENTS_MAX {
         state.event(warning, reason, text, Some(id.clone()), node);
     } else {
         let text = msg::csr_events_suppressed(&limits::CSR_EVENTS_MAX);

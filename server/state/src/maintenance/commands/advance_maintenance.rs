@@ -18,7 +18,7 @@ use crate::{
     maintenance::{
         Move,
         probe::Probe,
-        record::{Purpose, Stage, StageEntry, Step, Turn},
+        record::{Cycle, Purpose, Stage, StageEntry, Step},
     },
     message::{Message, ToMessage, msg},
     record::{Cluster, Job, JobInput, JobKind, Node, Origin},
@@ -33,7 +33,7 @@ const MOVES_MAX: usize = 500;
 const STAGES_KEPT: usize = 48;
 /// The maximum age, in milliseconds, of the last etcd inspection when an upgrade starts to restart
 /// control-plane nodes.
-const ETCD_SURVEY_AGE_MAX_MS: u64 = 60_000;
+const ETCD_INSPECTION_AGE_MAX_MS: u64 = 60_000;
 
 /// Runs the maintenance planner for a cluster and applies the planned actions, if any.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub struct AdvanceMaintenance {
 impl AdvanceMaintenance {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = &self.cluster;
-        transfer_orphaned_turns(state, id);
+        transfer_orphaned_cycles(state, id);
         let Some(outlook) = state.plan_maintenance(state.cluster(id)?, context.now_ms) else { return Ok(()) };
         let (nodes, plan): (Vec<NodeId>, _) =
             (outlook.nodes.iter().map(|node| node.id.clone()).collect(), outlook.plan);
@@ -57,10 +57,10 @@ impl AdvanceMaintenance {
                 Move::Open(at, kind) if kind.removes_node() => state.open_removal_job(&nodes[at], kind),
                 Move::Remove(at) => state.advance_removal(id, &nodes[at], context),
                 Move::Open(at, kind) => open_job(state, id, &nodes[at], kind),
-                Move::Begin(at, purpose) => begin_turn(state, id, &nodes[at], purpose),
+                Move::Begin(at, purpose) => begin_cycle(state, id, &nodes[at], purpose),
                 Move::DrainAgain(at) => {
-                    let turn = state.nodes.get_mut(&nodes[at]).and_then(|node| node.maintenance.turn.as_mut());
-                    turn.into_iter().for_each(|turn| turn.enter(Step::Draining, context.now_ms));
+                    let cycle = state.nodes.get_mut(&nodes[at]).and_then(|node| node.maintenance.cycle.as_mut());
+                    cycle.into_iter().for_each(|cycle| cycle.enter(Step::Draining, context.now_ms));
                     state.refresh_node(&nodes[at]);
                 }
                 Move::RebootUndrained(at) => reboot_undrained(state, &nodes[at]),
@@ -78,15 +78,15 @@ impl AdvanceMaintenance {
     }
 }
 
-fn transfer_orphaned_turns(state: &mut State, id: &ClusterId) {
+fn transfer_orphaned_cycles(state: &mut State, id: &ClusterId) {
     let Some(cluster) = state.clusters.get_mut(id) else { return };
-    cluster.maintenance.left_turns.retain(|name, turn| {
+    cluster.maintenance.left_cycles.retain(|name, cycle| {
         let Some(node) = state.index.by_name(id, name).and_then(|node| state.nodes.get_mut(node)) else { return true };
         // Unless the node is returning from its reboot, only the uncordon remains to be done.
-        if !(node.upgrades_by_reboot() && turn.is_at_work() && turn.boot_id.is_some()) {
-            turn.leave(state.now_ms);
+        if !(node.upgrades_by_reboot() && cycle.is_at_work() && cycle.boot_id.is_some()) {
+            cycle.leave(state.now_ms);
         }
-        node.maintenance.turn.get_or_insert_with(|| turn.clone());
+        node.maintenance.cycle.get_or_insert_with(|| cycle.clone());
         state.changes.extend([Change::Node(node.id.clone()), Change::Cluster(id.clone())]);
         false
     });
@@ -133,7 +133,8 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
             msg::stage_fetch()
         }
         Stage::Snapshot => {
-            upgrade.survey_from_ms = upgrade.survey_from_ms.max(now_ms.saturating_sub(ETCD_SURVEY_AGE_MAX_MS));
+            upgrade.inspection_from_ms =
+                upgrade.inspection_from_ms.max(now_ms.saturating_sub(ETCD_INSPECTION_AGE_MAX_MS));
             msg::stage_snapshot()
         }
         Stage::Etcd => {
@@ -179,11 +180,11 @@ fn end_version(state: &mut State, id: &ClusterId) {
     if upgrade.generation().is_some() {
         upgrade.generations.remove(0);
         if !(upgrade.generations.is_empty() && upgrade.releases.is_empty()) {
-            upgrade.survey_from_ms = now_ms;
+            upgrade.inspection_from_ms = now_ms;
             return enter_stage(state, id, Stage::Check);
         }
     } else if upgrade.at + 1 < upgrade.releases.len() {
-        (upgrade.at, upgrade.survey_from_ms) = (upgrade.at + 1, now_ms);
+        (upgrade.at, upgrade.inspection_from_ms) = (upgrade.at + 1, now_ms);
         return enter_stage(state, id, Stage::Check);
     }
     upgrade.ended_ms = now_ms;
@@ -209,12 +210,12 @@ fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKin
     let rollout = state.clusters.get_mut(cluster_id).and_then(|cluster| cluster.maintenance.running_mut());
     rollout.into_iter().filter(|_| kind == JobKind::UpdateControlPlane).for_each(|it| it.key_clearance = None);
     let Some(node) = state.nodes.get_mut(id) else { return };
-    let is_of_turn = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot);
-    if let Some(turn) = node.maintenance.turn.as_mut().filter(|_| is_of_turn) {
-        turn.enter(Step::Working, now_ms);
+    let is_of_cycle = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot);
+    if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|_| is_of_cycle) {
+        cycle.enter(Step::Working, now_ms);
         // A reopened job keeps the same boot ID, so the machine reboots only once.
         if kind == JobKind::Reboot {
-            let boot_id = turn.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
+            let boot_id = cycle.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
             argument = JobArgument::Reboot { boot_id, undrained: None };
             node.maintenance.rebooted_ms = now_ms;
         }
@@ -226,10 +227,10 @@ fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKin
 fn reboot_undrained(state: &mut State, id: &NodeId) {
     let Some(node) = state.nodes.get_mut(id) else { return };
     let own = &mut node.maintenance;
-    let is_forced = own.asked.take().is_some_and(|asked| asked.drain.force == Some(true));
+    let is_forced = own.request.take().is_some_and(|request| request.drain.force == Some(true));
     let (stays, boot_id) =
-        (own.turn.as_ref().is_some_and(|turn| turn.stays && !turn.is_ending()), Some(node.boot_id.clone()));
-    own.turn = Some(Turn { now: true, stays, boot_id, ..Turn::new(Purpose::Reboot, Step::Working, state.now_ms) });
+        (own.cycle.as_ref().is_some_and(|cycle| cycle.stays && !cycle.is_ending()), Some(node.boot_id.clone()));
+    own.cycle = Some(Cycle { now: true, stays, boot_id, ..Cycle::new(Purpose::Reboot, Step::Working, state.now_ms) });
     own.rebooted_ms = state.now_ms;
     let mode = if is_forced { UndrainedReboot::Force } else { UndrainedReboot::KeepQuorum };
     let input = JobInput::Maintenance(JobArgument::Reboot { boot_id: node.boot_id.clone(), undrained: Some(mode) });
@@ -267,18 +268,18 @@ fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Optio
         imported: cluster.origin != Origin::Created,
         ignored_checks: ignored.into_iter().map(str::to_owned).collect(),
         probe: kind == JobKind::UpdateKubelet
-            && node.maintenance.turn.as_ref().is_some_and(|turn| turn.probe == Some(Probe::Passed)),
+            && node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.probe == Some(Probe::Passed)),
         ..state.software_target(cluster, node, upgrade.release())
     })
 }
 
-fn begin_turn(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
+fn begin_cycle(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get_mut(id)) else { return };
     let own = &mut node.maintenance;
-    let (asked, stays) = (own.asked.take(), purpose == Purpose::Drain || own.turn.is_some());
-    let (drain, now) = asked.as_ref().map(|asked| (asked.drain.clone(), asked.now)).unwrap_or_default();
-    own.turn = Some(Turn { drain, now, stays, ..Turn::new(purpose, Step::Draining, state.now_ms) });
-    let required = (purpose == Purpose::Reboot && asked.is_none()).then(msg::reboot_required);
+    let (request, stays) = (own.request.take(), purpose == Purpose::Drain || own.cycle.is_some());
+    let (drain, now) = request.as_ref().map(|request| (request.drain.clone(), request.now)).unwrap_or_default();
+    own.cycle = Some(Cycle { drain, now, stays, ..Cycle::new(purpose, Step::Draining, state.now_ms) });
+    let required = (purpose == Purpose::Reboot && request.is_none()).then(msg::reboot_required);
     let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
     state.node_event(false, Reason::MaintenanceStarted, text, id);
     if purpose == Purpose::Update {
@@ -297,28 +298,28 @@ fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> Message {
 }
 
 impl State {
-    /// Returns the Nodes to drain, uncordon and verify in a cluster's next drain round, longest
+    /// Returns the Nodes to drain, uncordon and verify in a cluster's next node sync, longest
     /// waiting first.
-    pub fn drain_round(&self, cluster: &Cluster, now_ms: u64) -> Drain {
-        let turns = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.turn.as_ref()?)));
-        let mut due: Vec<(&Node, &Turn)> = turns.filter(|(node, _)| self.is_in_round(cluster, node, now_ms)).collect();
-        due.sort_by_key(|(_, turn)| turn.round_ms.max(turn.step_ms));
-        let at = |step| due.iter().filter(move |(_, turn)| turn.step == step).take(limits::ROUND_NODES_MAX);
-        let drained = |(node, turn): &(&Node, &Turn)| DrainedNode {
+    pub fn node_sync(&self, cluster: &Cluster, now_ms: u64) -> Drain {
+        let cycles = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.cycle.as_ref()?)));
+        let mut due: Vec<(&Node, &Cycle)> = cycles.filter(|(node, _)| self.is_in_sync(cluster, node, now_ms)).collect();
+        due.sort_by_key(|(_, cycle)| cycle.sync_ms.max(cycle.step_ms));
+        let at = |step| due.iter().filter(move |(_, cycle)| cycle.step == step).take(limits::SYNC_NODES_MAX);
+        let drained = |(node, cycle): &(&Node, &Cycle)| DrainedNode {
             name: node.label(),
-            why: describe_purpose(cluster, turn.purpose).to_string(),
-            options: cluster.drain_options(node, turn),
-            is_first_round: turn.daemons.is_none(),
+            why: describe_purpose(cluster, cycle.purpose).to_string(),
+            options: cluster.drain_options(node, cycle),
+            is_first_sync: cycle.daemons.is_none(),
         };
-        let check = |(node, turn): &(&Node, &Turn)| NodeCheck {
+        let check = |(node, cycle): &(&Node, &Cycle)| NodeCheck {
             name: node.label(),
-            daemons: turn.daemons.clone().unwrap_or_default(),
-            has_rebooted: turn.boot_id.is_some(),
+            daemons: cycle.daemons.clone().unwrap_or_default(),
+            has_rebooted: cycle.boot_id.is_some(),
             pods: cluster
                 .pool_of(node)
                 .into_iter()
                 .flat_map(|pool| pool.health_gate.pods.clone())
-                .chain(turn.probe_selector())
+                .chain(cycle.probe_selector())
                 .collect(),
         };
         Drain {

@@ -8,7 +8,7 @@ use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     maintenance::{
         MAINTENANCE_JOB_KINDS,
-        record::{MaintenanceRequest, Purpose, Step, Turn},
+        record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
     record::Node,
@@ -69,7 +69,7 @@ impl MaintainNodes {
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             if undrained.is_some() {
-                node.maintenance.asked = undrained;
+                node.maintenance.request = undrained;
             } else {
                 self.apply_to_node(
                     node,
@@ -106,7 +106,7 @@ impl MaintainNodes {
             now: self.now,
             skips_drain: true,
         };
-        (state.is_api_down(cluster, node) && node.maintenance.turn.as_ref().is_none_or(Turn::yields_to_reboot))
+        (state.is_api_down(cluster, node) && node.maintenance.cycle.as_ref().is_none_or(Cycle::yields_to_reboot))
             .then(request)
     }
 
@@ -116,7 +116,7 @@ impl MaintainNodes {
         };
         let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
         let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
-        let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Update && !turn.is_ending();
+        let is_upgrades = |cycle: &Cycle| cycle.purpose == Purpose::Update && !cycle.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         let problem = match self.action {
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
@@ -126,15 +126,15 @@ impl MaintainNodes {
             NodeAction::Drain | NodeAction::Reboot | NodeAction::Skip if own.removal.is_some() => {
                 msg::removal_excludes_action()
             }
-            NodeAction::Skip if own.turn.as_ref().is_some_and(|turn| turn.step == Step::Verifying) => return None,
+            NodeAction::Skip if own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Verifying) => return None,
             NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
             NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),
             NodeAction::Skip | NodeAction::Uncordon if is_at_job => msg::maintenance_job_running(),
             NodeAction::Skip => return None,
-            NodeAction::Uncordon if is_upgraded && own.turn.as_ref().is_some_and(is_upgrades) => {
+            NodeAction::Uncordon if is_upgraded && own.cycle.as_ref().is_some_and(is_upgrades) => {
                 msg::node_being_upgraded()
             }
-            _ if !node.has_joined() && own.turn.is_none() => msg::node_not_joined(),
+            _ if !node.has_joined() && own.cycle.is_none() => msg::node_not_joined(),
             NodeAction::Reboot if !is_known => msg::agent_too_old_to_reboot(),
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
                 msg::diskless_control_plane()
@@ -152,45 +152,45 @@ impl MaintainNodes {
     /// failed because the drain timed out.
     fn repeats_failed_drain(&self, node: &Node) -> bool {
         let own = &node.maintenance;
-        let failed = own.turn.as_ref().filter(|turn| turn.step == Step::Draining && own.failure.is_some());
-        failed.is_some_and(|turn| {
-            matches!((self.action, turn.purpose), (NodeAction::Drain, _) | (NodeAction::Reboot, Purpose::Reboot))
+        let failed = own.cycle.as_ref().filter(|cycle| cycle.step == Step::Draining && own.failure.is_some());
+        failed.is_some_and(|cycle| {
+            matches!((self.action, cycle.purpose), (NodeAction::Drain, _) | (NodeAction::Reboot, Purpose::Reboot))
         })
     }
 
     fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
         let (is_disconnected, is_control_plane) = (node.attached.is_none(), node.is_control_plane());
         let (own, now) = (&mut node.maintenance, self.now);
-        let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && !turn.is_ending();
+        let is_rebooting = |cycle: &Cycle| cycle.purpose == Purpose::Reboot && !cycle.is_ending();
         if now || matches!(self.action, NodeAction::Uncordon | NodeAction::Skip) {
-            own.turn.iter_mut().filter(|turn| turn.is_ending()).for_each(|turn| turn.skip_verification(now_ms));
+            own.cycle.iter_mut().filter(|cycle| cycle.is_ending()).for_each(|cycle| cycle.skip_verification(now_ms));
         }
         let request =
             |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now, skips_drain: false });
-        match (self.action, &mut own.turn) {
-            (NodeAction::Drain, Some(turn)) if !turn.is_ending() => {
-                (turn.stays, turn.drain) = (true, self.drain.or(&turn.drain));
-                turn.now |= now && turn.purpose == Purpose::Drain;
+        match (self.action, &mut own.cycle) {
+            (NodeAction::Drain, Some(cycle)) if !cycle.is_ending() => {
+                (cycle.stays, cycle.drain) = (true, self.drain.or(&cycle.drain));
+                cycle.now |= now && cycle.purpose == Purpose::Drain;
                 // Drain again: new Pods may have arrived, or other options may have left some.
-                if turn.step == Step::Held {
-                    turn.enter(Step::Draining, now_ms);
+                if cycle.step == Step::Held {
+                    cycle.enter(Step::Draining, now_ms);
                 }
             }
-            (NodeAction::Drain, _) => own.asked = request(Purpose::Drain),
-            (NodeAction::Reboot, Some(turn)) if is_rebooting(turn) => {
-                (turn.drain, turn.now) = (self.drain.or(&turn.drain), turn.now || now);
+            (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
+            (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
+                (cycle.drain, cycle.now) = (self.drain.or(&cycle.drain), cycle.now || now);
             }
-            (NodeAction::Reboot, _) => own.asked = request(Purpose::Reboot),
-            (NodeAction::Retry, turn) => turn.iter_mut().for_each(|turn| turn.drain = self.drain.or(&turn.drain)),
-            (NodeAction::Uncordon, turn) => {
-                let turn = turn.get_or_insert_with(|| Turn::new(Purpose::Drain, Step::Held, now_ms));
-                let (was_at_work, was_draining) = (turn.is_at_work(), turn.step == Step::Draining);
+            (NodeAction::Reboot, _) => own.request = request(Purpose::Reboot),
+            (NodeAction::Retry, cycle) => cycle.iter_mut().for_each(|cycle| cycle.drain = self.drain.or(&cycle.drain)),
+            (NodeAction::Uncordon, cycle) => {
+                let cycle = cycle.get_or_insert_with(|| Cycle::new(Purpose::Drain, Step::Held, now_ms));
+                let (was_at_work, was_draining) = (cycle.is_at_work(), cycle.step == Step::Draining);
                 // Prevent a reboot that the machine reports as required from starting again
                 // immediately.
-                own.rebooted_ms = if is_rebooting(turn) { now_ms } else { own.rebooted_ms };
-                turn.purpose = if turn.step == Step::Uncordoning { turn.purpose } else { Purpose::Drain };
-                turn.enter(Step::Uncordoning, now_ms);
-                (turn.verifies, own.asked) = (false, None);
+                own.rebooted_ms = if is_rebooting(cycle) { now_ms } else { own.rebooted_ms };
+                cycle.purpose = if cycle.step == Step::Uncordoning { cycle.purpose } else { Purpose::Drain };
+                cycle.enter(Step::Uncordoning, now_ms);
+                (cycle.verifies, own.request) = (false, None);
                 if was_at_work || was_draining {
                     own.failure = None;
                 }
@@ -200,8 +200,8 @@ impl MaintainNodes {
             }
             // Such a node is only in this command to skip its health gates.
             (NodeAction::Skip, _) if upgrade == 0 || is_control_plane => {}
-            (NodeAction::Skip, turn) => {
-                let is_stuck = turn
+            (NodeAction::Skip, cycle) => {
+                let is_stuck = cycle
                     .as_ref()
                     .is_some_and(|it| it.purpose != Purpose::Update && (is_disconnected || it.is_at_work()));
                 own.skipped_in = upgrade;

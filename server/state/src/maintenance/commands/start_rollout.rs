@@ -14,7 +14,7 @@ use crate::{
 
 /// How long a cluster inspection stays recent enough to be reused when a rollout starts, in
 /// milliseconds.
-const SURVEY_AGE_MAX_MS: u64 = 120_000;
+const INSPECTION_AGE_MAX_MS: u64 = 120_000;
 
 /// Starts a rollout of the cluster's pending configuration, followed by a Kubernetes upgrade
 /// through `releases`. If that rollout is already running, only updates its options.
@@ -87,7 +87,7 @@ impl StartRollout {
         // The result of a job from an earlier rollout must not count for the new one.
         let is_at_work = |node: &&Node| {
             let own = &node.maintenance;
-            let has_update = own.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
+            let has_update = own.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
             node.maintenance_job().is_some_and(|job| !matches!(job.kind, JobKind::Reboot | JobKind::PrepareUpdate))
                 || (has_update && own.failure.is_none())
         };
@@ -132,7 +132,7 @@ impl StartRollout {
             stages: Vec::new(),
             options,
             old_members: Vec::new(),
-            survey_from_ms: now_ms.saturating_sub(SURVEY_AGE_MAX_MS),
+            inspection_from_ms: now_ms.saturating_sub(INSPECTION_AGE_MAX_MS),
             began_ms: now_ms,
             ended_ms: 0,
             cancelled: false,
@@ -205,8 +205,8 @@ fn end_running_rollout(state: &mut State, id: &ClusterId) {
         let Some(node) = state.nodes.get_mut(&id) else { continue };
         // A failed update was rolled back, so the node must not stay cordoned. If it is not Ready,
         // it still counts against its pool's budget.
-        let turn = node.maintenance.turn.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
-        turn.into_iter().for_each(|turn| turn.leave(now_ms));
+        let cycle = node.maintenance.cycle.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
+        cycle.into_iter().for_each(|cycle| cycle.leave(now_ms));
         node.leave_upgrade(msg::cancelled(), now_ms);
     }
     state.event(false, Reason::RolloutEnded, text, Some(id.clone()), None);

@@ -4,7 +4,7 @@ use muster_cluster::maintenance::{
     drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
     gates::NodeCheck,
     seconds::Seconds,
-    upgrade::{EtcdStatus, NamedFile, Survey},
+    upgrade::{EtcdStatus, Inspection, NamedFile},
 };
 use muster_cluster::release::{
     Release,
@@ -12,8 +12,8 @@ use muster_cluster::release::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{AdvanceMaintenance, CheckUpdate, MaintenanceAction, NodeAction, RecordDrain, RecordSurvey},
-    maintenance::record::{MaintenanceRequest, Purpose, Step, Turn},
+    command::{AdvanceMaintenance, CheckUpdate, MaintenanceAction, NodeAction, RecordDrain, RecordInspection},
+    maintenance::record::{Cycle, MaintenanceRequest, Purpose, Step},
 };
 
 use super::plain;
@@ -28,18 +28,17 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let (name, url) = ("kubeadm".into(), "https://files.example/kubeadm".into());
     with_files.releases[0].files.push(NamedFile { name, url, sha256: "a".repeat(64), ..NamedFile::default() });
     let options = DrainOptions { force: Some(true), timeout: Some(Seconds(600)), ..DrainOptions::default() };
-    let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_round: true };
+    let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_sync: true };
     let check = NodeCheck { name: "cp3".into(), daemons: vec![Default::default()], ..NodeCheck::default() };
-    let round = Drain { drain: vec![node], uncordon: vec!["cp2".into()], verify: vec![check], reads_leases: true };
-    let drain =
-        |result| plain(RecordDrain { cluster: "c1".into(), round: round.clone(), started_ms: START_MS, result });
+    let sync = Drain { drain: vec![node], uncordon: vec!["cp2".into()], verify: vec![check], reads_leases: true };
+    let drain = |result| plain(RecordDrain { cluster: "c1".into(), sync: sync.clone(), started_ms: START_MS, result });
     let drained = Drained { nodes: vec![PodsLeft { node: "cp1".into(), ..PodsLeft::default() }], ..Drained::default() };
-    let survey = Survey {
+    let inspection = Inspection {
         etcd: vec![EtcdStatus::default()],
         deprecated: vec![Default::default()],
         webhooks: vec![Default::default()],
         kubelets: vec![Default::default()],
-        ..Survey::default()
+        ..Inspection::default()
     };
     let signing_key = Some(SigningKey { url: "https://packages.example/key".into(), sha256: "a".repeat(64) });
     let check = CheckUpdate {
@@ -61,7 +60,10 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
         ("RecordDrain", drain(Ok(drained))),
         ("RecordDrain-failed", drain(Err("403".into()))),
-        ("RecordSurvey", plain(RecordSurvey { cluster: "c1".into(), started_ms: START_MS, result: Ok(survey) })),
+        (
+            "RecordInspection",
+            plain(RecordInspection { cluster: "c1".into(), started_ms: START_MS, result: Ok(inspection) }),
+        ),
     ]
 }
 
@@ -76,7 +78,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("AdvanceInstall", Reply::AdvanceInstall(())),
         ("WipeDisk", Reply::WipeDisk(())),
         ("RecordDrain", Reply::RecordDrain(())),
-        ("RecordSurvey", Reply::RecordSurvey(())),
+        ("RecordInspection", Reply::RecordInspection(())),
         ("RecordClock", Reply::RecordClock(())),
         ("RecordLostEntries", Reply::RecordLostEntries(())),
     ]
@@ -86,9 +88,9 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(MaintenanceAction::Pause));
-    let last = Turn::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
+    let last = Cycle::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
-    (own.asked, own.last) = (
+    (own.request, own.last) = (
         Some(MaintenanceRequest {
             purpose: Purpose::Drain,
             drain: DrainOptions::default(),

@@ -7,13 +7,13 @@ use muster_cluster::{
     maintenance::{
         drain::{Drained, PodsLeft},
         gates::Lease,
-        upgrade::{EtcdStatus, Survey},
+        upgrade::{EtcdStatus, Inspection},
     },
 };
 use muster_state::{
     command::{
-        BeginSnapshot, KeyCheck, Publication, RecordAutomaticPlan, RecordDrain, RecordHealth, RecordKeyCheck,
-        RecordNodeDeletion, RecordPublication, RecordSettings, RecordSurvey, StartRollout,
+        BeginSnapshot, KeyCheck, Publication, RecordAutomaticPlan, RecordDrain, RecordHealth, RecordInspection,
+        RecordKeyCheck, RecordNodeDeletion, RecordPublication, RecordSettings, StartRollout,
     },
     maintenance::Wait,
     record::{ClusterHealth, Condition, SnapshotKey},
@@ -79,8 +79,8 @@ impl Model {
     fn inspect(&mut self) {
         let member =
             |it: &EtcdMember| EtcdStatus { name: it.name.clone(), version: "3.6.5".into(), ..EtcdStatus::default() };
-        let result = Ok(Survey { etcd: self.world.etcd.iter().map(member).collect(), ..Survey::default() });
-        self.propose(RecordSurvey { cluster: self.world.cluster.clone(), started_ms: self.world.now_ms, result });
+        let result = Ok(Inspection { etcd: self.world.etcd.iter().map(member).collect(), ..Inspection::default() });
+        self.propose(RecordInspection { cluster: self.world.cluster.clone(), started_ms: self.world.now_ms, result });
     }
 
     /// Plans `request` for `cluster`, whose spec may not be stored yet.
@@ -125,10 +125,10 @@ impl Model {
         });
         let plan = due.plan;
         key_check.into_iter().for_each(|command| _ = self.propose(command));
-        if plan.round {
+        if plan.sync {
             self.drain();
         }
-        if plan.survey {
+        if plan.inspection {
             self.inspect();
         }
         if let Some(rollout) = self.cluster().maintenance.running().filter(|_| plan.waits.contains(&Wait::Publication))
@@ -139,19 +139,19 @@ impl Model {
 
     fn drain(&mut self) {
         let started_ms = self.world.now_ms;
-        let round = self.world.state.drain_round(self.cluster(), started_ms);
+        let sync = self.world.state.node_sync(self.cluster(), started_ms);
         let cordoned_by_muster = self.data.cordons.iter().cloned().collect();
-        self.data.cordons.extend(round.drain.iter().map(|node| node.name.clone()));
-        self.data.cordons.retain(|name| !round.uncordon.contains(name));
+        self.data.cordons.extend(sync.drain.iter().map(|node| node.name.clone()));
+        self.data.cordons.retain(|name| !sync.uncordon.contains(name));
         let leases = [ClusterCondition::ControllerManagerReady, ClusterCondition::SchedulerReady];
         let found = Drained {
-            nodes: round.drain.iter().map(|it| PodsLeft { node: it.name.clone(), ..PodsLeft::default() }).collect(),
-            verified: round.verify.iter().map(|check| (check.name.clone(), None)).collect(),
-            leases: round.reads_leases.then(|| Ok(leases.map(|it| (it, Lease::Held(started_ms.to_string()))).into())),
-            uncordoned: round.uncordon.clone(),
+            nodes: sync.drain.iter().map(|it| PodsLeft { node: it.name.clone(), ..PodsLeft::default() }).collect(),
+            verified: sync.verify.iter().map(|check| (check.name.clone(), None)).collect(),
+            leases: sync.reads_leases.then(|| Ok(leases.map(|it| (it, Lease::Held(started_ms.to_string()))).into())),
+            uncordoned: sync.uncordon.clone(),
             cordoned_by_muster,
             ..Drained::default()
         };
-        self.propose(RecordDrain { cluster: self.world.cluster.clone(), round, started_ms, result: Ok(found) });
+        self.propose(RecordDrain { cluster: self.world.cluster.clone(), sync, started_ms, result: Ok(found) });
     }
 }
