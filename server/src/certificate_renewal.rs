@@ -1,5 +1,4 @@
 //! Renewal of the certificates of control-plane nodes, before they expire or on request.
 
 pub(crate) mod api;
-pub(crate) mod controller;
 pub mod wire;

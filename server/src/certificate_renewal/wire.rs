@@ -48,17 +48,20 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
         let is_known = node.job_kinds.contains(JobKind::RenewCertificates);
         return only(if is_known { Renewal::NotDue } else { Renewal::Unknown });
     }
-    if state.is_renewal_paused(node, now_ms) {
-        // A requested renewal would still wait for a control plane that is down.
-        let mut all = node.placement().into_iter().flat_map(|place| state.joined_control_planes(&place.cluster));
-        let renew = format!("; to renew during the pause: muster cluster renew {cluster}");
-        let renew = if all.any(|it| it.disconnection().is_some()) { "" } else { &renew };
-        let next = format!("muster cluster resume {cluster}{renew}");
-        return (Renewal::Held, "the cluster is paused".to_owned(), next);
-    }
     let (name, blocker) = (node.label(), state.renewal_blocker(node, now_ms));
     let force = format!("muster cluster renew {cluster} --force");
     let next = match &blocker {
+        Some(Blocker::Paused(_)) => {
+            // A requested renewal would still wait for a control plane that is down.
+            let mut all = node.placement().into_iter().flat_map(|place| state.joined_control_planes(&place.cluster));
+            let renew = format!("; to renew during the pause: muster cluster renew {cluster}");
+            let renew = if all.any(|it| it.disconnection().is_some()) { "" } else { &renew };
+            return (
+                Renewal::Held,
+                "the cluster is paused".to_owned(),
+                format!("muster cluster resume {cluster}{renew}"),
+            );
+        }
         Some(Blocker::Down(other, _)) => format!(
             "bring {other} back, or remove it if it is permanently gone (docs/clusters/replace-control-plane.md); to \
              renew without it: {force}"
@@ -72,11 +75,11 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
                  {force}"
             )
         }
-        Some(Blocker::Busy(..)) | None => {
-            return match state.renewal(node).filter(|renewal| renewal.failures > 0) {
-                Some(failed) => {
+        Some(Blocker::Busy(..) | Blocker::Waiting(_)) | None => {
+            return match state.renewal_failure(node) {
+                Some((problem, _)) => {
                     let next = format!("muster logs node/{name}; to retry now: muster cluster renew {cluster}");
-                    (Renewal::Failed, failed.problem.to_string(), next)
+                    (Renewal::Failed, problem.to_string(), next)
                 }
                 None => only(Renewal::Waiting),
             };

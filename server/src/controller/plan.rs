@@ -4,12 +4,9 @@
 //! Executing a plan twice is harmless, because every command rechecks its preconditions when it is
 //! applied.
 
-mod drift;
-
 use std::collections::BTreeSet;
 
 use crate::{
-    certificate_renewal,
     join::{
         self,
         controller::{init, install, locks, preflight},
@@ -99,8 +96,6 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
         planned.extend(init::plan(view, cluster));
         planned.extend(join::controller::plan(view, cluster));
         planned.extend(locks::plan(view, cluster));
-        planned.extend(certificate_renewal::controller::plan(view, cluster));
-        planned.extend(drift::plan(view, cluster));
         planned.extend(maintenance::controller::plan(view, cluster));
         planned.extend(crate::restore::controller::plan(view, cluster));
     }

@@ -1,24 +1,24 @@
-//! Advances upgrades, drains and reboots. The rules are in [`muster_state::maintenance`].
+//! Proposes the moves of rollouts, drains, reboots, removals and renewals. The planner is in
+//! [`muster_state::maintenance`].
 
-use muster_state::{command::AdvanceMaintenance, maintenance::Wait, record::Cluster};
+use muster_state::{
+    command::{AdvanceMaintenance, MaintenanceMove},
+    maintenance::Wait,
+    record::Cluster,
+};
 
 use crate::controller::plan::{PlanInput, PlannedAction};
 
 pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
-    let plan = view
-        .state
-        .plan_maintenance(cluster, view.now_ms)
-        .map(|maintenance_plan| maintenance_plan.plan)
-        .unwrap_or_default();
-    let is_due = !plan.moves.is_empty() || view.state.has_orphaned_cycle(cluster);
-    let advance = is_due.then(|| PlannedAction::propose(AdvanceMaintenance { cluster: cluster.id.clone() }));
-    advance
-        .into_iter()
-        .chain(
-            plan.waits
-                .contains(&Wait::Snapshot)
-                .then(|| PlannedAction::snapshot(view, cluster, cluster.maintenance.stage_ms()))
-                .flatten(),
-        )
-        .collect()
+    let PlanInput { state, now_ms, is_attached, .. } = view;
+    let planned = state.plan_maintenance(cluster, now_ms);
+    // The records count an agent as connected for a while after its server has stopped responding.
+    let is_deliverable = |command: &AdvanceMaintenance| match &command.next {
+        MaintenanceMove::StartJob { node, .. } => state.nodes.get(node).is_some_and(is_attached),
+        _ => true,
+    };
+    let commands = state.maintenance_commands(cluster, planned.as_ref(), now_ms).into_iter().filter(is_deliverable);
+    let needs_snapshot = planned.is_some_and(|it| it.plan.waits.contains(&Wait::Snapshot));
+    let snapshot = needs_snapshot.then(|| PlannedAction::snapshot(view, cluster, cluster.maintenance.stage_ms()));
+    commands.map(PlannedAction::propose).chain(snapshot.flatten()).collect()
 }

@@ -48,7 +48,7 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             let key_check = plan.key_check.map(|at| nodes[at].id.clone());
             Some((plan.sync.then(|| state.node_sync(cluster, started_ms)), plan.inspection, key_check))
         });
-        let Some((sync, inspections, key_check)) = due else {
+        let Some((sync, inspects, key_check)) = due else {
             etcd = Observer::new(server, id);
             let _ = timeout(IDLE_INTERVAL, watch.changed()).await;
             sleep(BUSY_INTERVAL).await;
@@ -58,9 +58,9 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             let result = Box::pin(drain::sync(client, &sync)).await.map_err(|error| error.to_string());
             store.propose(RecordDrain { cluster: id.clone(), sync, started_ms, result }).await?;
         }
-        if inspections {
+        if inspects {
             let started_ms = store.now_ms();
-            let result = Box::pin(preflight::inspection(client, &mut etcd)).await.map_err(|error| error.to_string());
+            let result = Box::pin(preflight::inspect(client, &mut etcd)).await.map_err(|error| error.to_string());
             store.propose(RecordInspection { cluster: id.clone(), started_ms, result }).await?;
         }
         if let Some(node) = key_check {

@@ -11,8 +11,9 @@ use muster_proto::admin::v1::{
 use muster_state::{
     PauseReason, State,
     command::Publication,
+    disruption::{Override, Rule},
     maintenance::{
-        Machine, MaintenancePlan, Wait,
+        Machine, MaintenancePlan, RolloutView, UpdateResult, Wait,
         record::{Purpose, Rollout, StageEntry, Step},
     },
     record::{Cluster, JobKind, Node},
@@ -55,16 +56,16 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
         rollout: record.rollout.as_ref().map(|it| upgrade(it, machines)),
-        cordoned: count(machines, |machine| machine.cycle.is_some_and(|(_, step)| step != Step::Verifying)),
+        cordoned: count(machines, |machine| machine.step().is_some_and(|step| step != Step::Verifying)),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
         let (formatter, waits) = (WaitFormatter { state, cluster, maintenance_plan }, &maintenance_plan.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
         // Omit control planes that only wait for each other, which is expected.
-        let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_cycle());
+        let is_plane_busy = machines.iter().any(|it| it.is_control_plane() && it.is_in_cycle());
         let is_relevant =
-            |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_cycle());
+            |wait: &&Wait| !matches!(wait, Wait::ControlPlanes(at) if is_plane_busy && !machines[*at].is_in_cycle());
         let descriptions =
             waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
         rendered.waits = problem.into_iter().chain(descriptions).collect();
@@ -166,6 +167,7 @@ fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
         name: entry.stage.to_string(),
         began: timestamp(entry.at_ms),
     };
+    let is_updated = |machine: &Machine| machine.result == UpdateResult::Updated;
     WireUpgrade {
         from: upgrade.from.clone(),
         to: upgrade.to().to_owned(),
@@ -174,8 +176,8 @@ fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
         ended: timestamp(upgrade.ended_ms),
         cancelled: upgrade.cancelled,
         generation: upgrade.last_generation,
-        machines: count(machines, |machine| machine.upgraded || machine.needs.kubelet),
-        machines_done: count(machines, |machine| machine.upgraded),
+        machines: count(machines, |machine| is_updated(machine) || machine.needs.contains(JobKind::UpdateKubelet)),
+        machines_done: count(machines, is_updated),
     }
 }
 
@@ -204,7 +206,7 @@ impl WaitFormatter<'_> {
             Wait::Uncordon(at) | Wait::Verify(at) | Wait::Removal(at) => self.activity(at),
             Wait::Unable(at) => {
                 let node = maintenance_plan.nodes[at];
-                let may_skip = !node.is_control_plane() && maintenance_plan.view.stage.is_some() && node.has_joined();
+                let may_skip = !node.is_control_plane() && maintenance_plan.view.rollout.is_some() && node.has_joined();
                 let skip = may_skip.then(|| format!("; to skip it, run `muster node skip {}`", node.label()));
                 format!(
                     "waiting for {}: {}{}",
@@ -213,12 +215,17 @@ impl WaitFormatter<'_> {
                     skip.unwrap_or_default()
                 )
             }
-            Wait::Hindered(at) => {
-                let blocker = state.blocker(maintenance_plan.nodes[at], JobKind::UpdateControlPlane, false);
+            Wait::ControlPlanes(at) => {
+                let violation = |rule| state.violation(rule, cluster, Some(maintenance_plan.nodes[at]), state.now_ms);
+                let blocker = [Rule::Exclusion, Rule::Quorum].into_iter().find_map(violation);
                 let why = blocker.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
                 format!("{} waits: {why}", maintenance_plan.nodes[at].label())
             }
-            Wait::Budget(at) => self.budget(at),
+            Wait::Budget(at) | Wait::LeftBehind(at) => self.budget(at),
+            Wait::VersionSkew(at) => format!(
+                "{} was left behind, and its kubelet is too old for the next version",
+                maintenance_plan.nodes[at].label()
+            ),
             Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
@@ -255,7 +262,13 @@ impl WaitFormatter<'_> {
     }
 
     fn recovery(&self, node: &Node) -> String {
-        let blocker = self.state.blocker(node, JobKind::RepairControlPlane, true).map(|it| it.to_string());
+        let blocker = self.state.job_blocker(
+            node,
+            JobKind::RepairControlPlane,
+            &[Override::Repair, Override::Now],
+            self.state.now_ms,
+        );
+        let blocker = node.why_unable().map(|it| it.to_string()).or_else(|| blocker.map(|it| it.to_string()));
         let quorum =
             || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.request.as_ref()?)?.to_string());
         let why = blocker
@@ -317,17 +330,18 @@ impl WaitFormatter<'_> {
     /// down for a reason other than maintenance.
     fn budget(&self, pool: usize) -> String {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
-        let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
+        let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.availability.is_down());
         let others =
             down().filter(|(_, machine)| !machine.is_in_cycle()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
                 let why = match (node.disconnection(), machine.cycle) {
+                    _ if machine.result == UpdateResult::LeftBehind => "left behind",
                     (_, Some(_)) => "drained",
                     (Some(_), None) => "disconnected",
                     (None, None) => "not Ready, or cordoned by somebody else",
                 };
                 format!("; {} is {why}", node.label())
             });
-        let (name, budget) = (&self.cluster.spec.pools[pool].name, view.budgets[pool]);
+        let (name, budget) = (&self.cluster.spec.pools[pool].name, view.pools[pool].usage.budget);
         format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
     }
 
@@ -340,9 +354,8 @@ impl WaitFormatter<'_> {
             job.is_some_and(|job| job.kind == JobKind::PrepareUpdate)
                 && !self.maintenance_plan.nodes[at].local_changes().is_empty()
         };
-        let configures = self.maintenance_plan.view.configures;
-        let is_draining =
-            |at: usize| matches!(self.maintenance_plan.view.machines[at].cycle, Some((_, Step::Draining)));
+        let configures = self.maintenance_plan.view.rollout.as_ref().is_some_and(RolloutView::publishes);
+        let is_draining = |at: usize| self.maintenance_plan.view.machines[at].step() == Some(Step::Draining);
         match wait {
             Wait::Failed(at) if is_draining(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
@@ -366,6 +379,10 @@ impl WaitFormatter<'_> {
             }
             Wait::PublicationFailed => "correct the cluster file, then: muster cluster apply -f FILE".to_owned(),
             Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: muster cluster apply -f FILE"),
+            Wait::VersionSkew(at) => {
+                format!("{cancel}, then upgrade or remove {}", self.maintenance_plan.nodes[at].label())
+            }
+            Wait::LeftBehind(_) => "muster node uncordon NAME if the node works, or: muster node skip NAME".to_owned(),
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),
         }

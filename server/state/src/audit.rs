@@ -146,7 +146,6 @@ impl Action {
             | Command::Report(_)
             | Command::RecordLabels(_)
             | Command::RecordDriftCheck(_)
-            | Command::ReconcileMachine(_)
             | Command::RecordClusterVersion(_)
             | Command::AdvanceMaintenance(_)
             | Command::AdvanceInstall(_)

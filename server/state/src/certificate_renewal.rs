@@ -5,12 +5,16 @@
 pub(crate) mod commands;
 pub(crate) mod messages;
 
-use muster_cluster::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
+use muster_cluster::{
+    JobArgument,
+    certificates::{BACKDATED_MS, CertificateKind, CertificateValidity},
+};
 
 use crate::{
-    Blocker, NodeId, PauseReason, Reason, State,
-    message::msg,
-    record::{Job, JobKind, JobState, Node, Renewal},
+    Blocker, JobId, NodeId, PauseReason, Reason, Refusal, State,
+    disruption::{Override, control_planes::why_unable},
+    message::{Message, msg},
+    record::{Job, JobInput, JobKind, JobState, Node, Renewal},
 };
 
 /// The backoff after the first failed renewal, in milliseconds. It doubles with each failure.
@@ -53,15 +57,20 @@ impl State {
         node.has_joined() && (self.renewal(node).is_some() || node.has_due_certificates(self.wall_ms(now_ms)))
     }
 
-    /// Checks whether a cluster pause blocks the renewal of this node's certificates.
-    ///
-    /// A renewal that a user requested is never blocked. Expired certificates are also renewed
-    /// despite a pause, unless the cluster is paused for a clock mismatch.
-    pub fn is_renewal_paused(&self, node: &Node, now_ms: u64) -> bool {
-        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return false };
-        let is_down = self.has_expired(node, now_ms) && !cluster.is_paused_for(PauseReason::ClockMismatch);
-        let is_exempt = is_down || self.renewal(node).is_some_and(|renewal| renewal.requested);
-        (cluster.maintenance.paused || cluster.safety_pause().is_some()) && !is_exempt
+    /// Returns the overrides of the disruption policy for the renewal of this node's certificates.
+    pub(crate) fn renewal_overrides(&self, node: &Node, now_ms: u64) -> Vec<Override> {
+        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
+        // The pause holds if the clock may be why the certificates seem to have expired.
+        let is_clock_suspect = cluster.is_some_and(|it| it.is_paused_for(PauseReason::ClockMismatch));
+        let expired = if is_clock_suspect { Override::Repair } else { Override::Expired };
+        let renewal = self.renewal(node);
+        let all = [
+            Some(Override::Expiring),
+            self.has_expired(node, now_ms).then_some(expired),
+            renewal.is_some_and(|it| it.requested).then_some(Override::Now),
+            renewal.is_some_and(|it| now_ms < it.forced_until_ms).then_some(Override::Forced),
+        ];
+        all.into_iter().flatten().collect()
     }
 
     /// Checks whether one of the node's renewable certificates has expired.
@@ -70,18 +79,81 @@ impl State {
     }
 
     /// Returns what currently blocks a control-plane node's certificate renewal, if anything.
-    ///
-    /// A node with expired certificates does not wait for other nodes to recover, because they
-    /// could wait for each other forever.
     pub fn renewal_blocker(&self, node: &Node, now_ms: u64) -> Option<Blocker> {
-        let has_run_out = self.has_expired(node, now_ms);
-        let is_urgent = has_run_out || self.renewal(node).is_some_and(|renewal| now_ms < renewal.forced_until_ms);
+        self.renewal_blocker_with(node, &self.renewal_overrides(node, now_ms), now_ms)
+    }
+
+    fn renewal_blocker_with(&self, node: &Node, overrides: &[Override], now_ms: u64) -> Option<Blocker> {
+        let (kind, unable) = (JobKind::RenewCertificates, |why| Blocker::Unable(node.label(), why));
+        let place = node.placement().filter(|_| node.is_control_plane());
+        let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else {
+            return Some(unable(msg::not_a_control_plane()));
+        };
+        let blocker = self.job_blocker(node, kind, overrides, now_ms);
+        if matches!(blocker, Some(Blocker::Paused(_))) {
+            return blocker;
+        }
+        // The job would start the static Pods that a removal has stopped.
+        let is_leaving = node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final);
+        let own = why_unable(node, kind).or_else(|| is_leaving.then(msg::node_is_being_removed));
+        let is_urgent = self.has_expired(node, now_ms) || overrides.contains(&Override::Forced);
+        // Unlike an upgrade, a configuration change renews no certificates, so it must not delay them.
+        let is_upgraded = cluster.maintenance.running().is_some_and(|rollout| rollout.release().is_some())
+            && cluster.maintenance.changes_control_planes();
         let offset_ms = node.preflight.as_ref().map_or(0, |report| report.clock_offset_ms);
         let is_ahead = u64::try_from(offset_ms).is_ok_and(|ahead_ms| ahead_ms >= BACKDATED_MS);
-        self.blocker(node, JobKind::RenewCertificates, is_urgent).or_else(|| {
-            let why = msg::clock_ahead();
-            (is_ahead && !is_urgent).then(|| Blocker::Unable(node.label(), why))
-        })
+        let delay = is_upgraded.then(msg::upgrade_renews_certificates).or_else(|| is_ahead.then(msg::clock_ahead));
+        own.map(unable).or(blocker).or_else(|| delay.filter(|_| !is_urgent).map(unable))
+    }
+
+    /// Returns the job of the node's unfinished renewal, if that job has ended without completing it.
+    fn failed_renewal<'a>(&self, node: &'a Node) -> Option<&'a Job> {
+        let since_ms = self.renewal(node)?.requested_ms;
+        let last = node.jobs.iter().rfind(|job| job.kind == JobKind::RenewCertificates);
+        last.filter(|job| matches!(job.state, JobState::Failed | JobState::Done) && job.finished_ms > since_ms)
+    }
+
+    /// Returns why the node's last renewal failed, and when it is retried, in Unix milliseconds.
+    /// `u64::MAX` means only at a user's request.
+    pub fn renewal_failure(&self, node: &Node) -> Option<(Message, u64)> {
+        let job = self.failed_renewal(node)?;
+        // Repeating a renewal that did not help would only restart the control plane again.
+        if job.state == JobState::Done {
+            return Some((msg::renewed_certificates_already_due(), u64::MAX));
+        }
+        let pause_ms = RENEWAL_BACKOFF_MS.saturating_mul(2u64.saturating_pow(job.failures.saturating_sub(1)));
+        Some((job.evidence.message.clone(), job.finished_ms.saturating_add(pause_ms.min(RENEWAL_BACKOFF_MAX_MS))))
+    }
+
+    /// Returns when the node's first certificate expires, in Unix milliseconds, if its renewal can start now.
+    pub(crate) fn renewal_deadline_ms(&self, node: &Node, now_ms: u64) -> Option<u64> {
+        let is_due = self.needs_renewal(node, now_ms)
+            && self.renewal_failure(node).is_none_or(|(_, retry_at_ms)| retry_at_ms <= now_ms)
+            && self.renewal_blocker(node, now_ms).is_none();
+        is_due.then(|| node.first_to_expire(CertificateKind::Renewable).map_or(0, |first| first.ends_ms))
+    }
+
+    /// Gives a control plane the job that renews its certificates, and returns the job number. `extra`
+    /// adds to the renewal's own overrides. The job waits for the job `after`.
+    pub(crate) fn start_renewal(
+        &mut self,
+        id: &NodeId,
+        extra: &[Override],
+        after: Option<JobId>,
+    ) -> Result<u64, Refusal> {
+        let (node, kind) = (self.node(id)?, JobKind::RenewCertificates);
+        let overrides = [&self.renewal_overrides(node, self.now_ms), extra].concat();
+        if let Some(blocker) = self.renewal_blocker_with(node, &overrides, self.now_ms) {
+            return Err(blocker.refusal(node));
+        }
+        let (permit, failures) =
+            (self.permit(id, kind, &overrides)?, self.failed_renewal(node).map_or(0, |it| it.failures));
+        self.renewal_mut(id);
+        let number =
+            self.add_job(permit, |job| Job { input: JobInput::Order(JobArgument::None), after, failures, ..job });
+        self.node_event(false, Reason::JobSubmitted, msg::job_requested(&JobId::numbered(number), &kind), id);
+        self.refresh_if_exclusive(kind, id);
+        Ok(number)
     }
 
     /// Returns the node's renewal record, creating it if necessary. Also drops the records of
@@ -95,27 +167,15 @@ impl State {
     /// Records the result of a certificate renewal job. The agent must already have reported the
     /// expiry dates of the new certificates.
     pub(crate) fn record_renewal_result(&mut self, job: &Job) {
-        let now_ms = self.now_ms;
         let Some(node) = self.nodes.get(&job.node) else { return };
         let Some(cluster) = node.placement().map(|place| place.cluster.clone()) else { return };
-        let has_failed = job.state == JobState::Failed;
-        let problem = if has_failed {
-            job.evidence.message.clone()
-        } else if node.has_due_certificates(self.wall_ms(now_ms)) {
-            let problem = msg::renewed_certificates_already_due();
-            self.node_event(true, Reason::JobFailed, problem.clone(), &job.node);
-            problem
-        } else {
-            self.clusters.get_mut(&cluster).and_then(|cluster| cluster.renewals.remove(&job.node));
-            return;
-        };
-        if let Some(renewal) = self.renewal_mut(&job.node) {
-            let pause_ms =
-                RENEWAL_BACKOFF_MS.saturating_mul(2u64.saturating_pow(renewal.failures)).min(RENEWAL_BACKOFF_MAX_MS);
-            renewal.failures = renewal.failures.saturating_add(1);
-            // Repeating a renewal that did not help would only restart the control plane again.
-            renewal.retry_at_ms = if has_failed { now_ms.saturating_add(pause_ms) } else { u64::MAX };
-            (renewal.requested, renewal.problem) = (false, problem);
+        if job.state == JobState::Done {
+            if !node.has_due_certificates(self.wall_ms(self.now_ms)) {
+                self.clusters.get_mut(&cluster).and_then(|cluster| cluster.renewals.remove(&job.node));
+                return;
+            }
+            self.node_event(true, Reason::JobFailed, msg::renewed_certificates_already_due(), &job.node);
         }
+        self.renewal_mut(&job.node).into_iter().for_each(|renewal| renewal.requested = false);
     }
 }

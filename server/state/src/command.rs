@@ -190,7 +190,6 @@ commands! {
     RenewCertificates: Changes -> (),
     RecordLabels: Changes -> (),
     RecordDriftCheck: Changes -> (),
-    ReconcileMachine: Changes -> u64,
     RecordClusterVersion: Changes -> (),
     StartRollout: Changes -> (),
     ControlMaintenance: Spares -> (),
@@ -280,7 +279,6 @@ pub use crate::clusters::commands::create_cluster::CreateCluster;
 pub use crate::clusters::commands::update_cluster::UpdateCluster;
 pub use crate::configuration::commands::{Publication, RecordConfigMapDrift, RecordPublication};
 pub use crate::csr::commands::decide_csr::DecideCsr;
-pub use crate::drift::commands::ReconcileMachine;
 pub use crate::drift::commands::RecordDriftCheck;
 pub use crate::drift::commands::RecordSettings;
 pub use crate::enrolment::commands::CreateEnrolmentToken;
@@ -345,7 +343,7 @@ pub use crate::maintenance::commands::MaintenanceAction;
 pub use crate::maintenance::commands::RecordClusterVersion;
 pub use crate::maintenance::commands::RecordDrain;
 pub use crate::maintenance::commands::RecordInspection;
-pub use crate::maintenance::commands::advance_maintenance::AdvanceMaintenance;
+pub use crate::maintenance::commands::advance_maintenance::{AdvanceMaintenance, MaintenanceMove};
 pub use crate::maintenance::commands::check_update::CheckUpdate;
 pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;
 pub use crate::maintenance::commands::maintain_nodes::NodeAction;
@@ -361,6 +359,7 @@ pub use crate::nodes::commands::RemoveNode;
 pub use crate::nodes::commands::RetryNode;
 pub use crate::nodes::commands::UnlockNode;
 pub use crate::nodes::commands::record_hello::RecordHello;
+pub use crate::removal::RemovalStep;
 pub use crate::removal::commands::{RecordNodeDeletion, RemovalPlan, StartRemoval};
 pub use crate::restore::commands::{AdvanceRestore, RestoreCluster, RestoreMachine};
 pub use crate::servers::commands::ApproveServer;

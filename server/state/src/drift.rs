@@ -4,14 +4,19 @@
 pub(crate) mod commands;
 pub mod record;
 
-use muster_cluster::drift::{CA_LOST, ClusterSettings};
+use muster_cluster::{
+    JobArgument,
+    drift::{CA_LOST, ClusterSettings},
+};
 
 use crate::{
-    Change, ClusterId, NodeId, NodeName, Reason, State,
+    Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
+    disruption::control_planes::why_unable,
     facts::Preflight,
     limits,
+    maintenance::commands::advance_maintenance::require,
     message::{Message, msg},
-    record::{Cluster, Job, JobKind, JobState, Node, Origin, Relabel},
+    record::{Cluster, Job, JobInput, JobKind, JobState, Node, Origin, Relabel},
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -68,37 +73,29 @@ impl State {
     /// Checks whether kubeadm has dropped a CA from a control-plane node's kubeconfigs, and nothing
     /// blocks the repair.
     pub fn is_ca_repair_due(&self, node: &Node, now_ms: u64) -> bool {
-        // A failed repair may have restored the files, with its restarts still pending.
-        let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
-        let has_work = last.is_some_and(|job| job.state == JobState::Failed)
-            || (node.drift.settings.is_outdated() && node.preflight.as_ref().is_some_and(lacks_ca));
-        let place = node.placement().filter(|_| has_work);
+        let place = node.placement().filter(|_| node.needs_ca_repair());
         let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else { return false };
-        let is_in_the_way = |job: &Job| {
-            is_machine_drift_check(job)
-                && (job.is_open() || (job.state == JobState::Failed && now_ms < job.retry_at_ms()))
-        };
-        node.has_joined()
-            && !node.is_in_maintenance()
-            && !node.jobs.iter().any(is_in_the_way)
-            && self.may_restart(cluster, node, now_ms)
-    }
-
-    /// Checks whether this control-plane node's static Pods may be restarted now.
-    fn may_restart(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
         let ago_ms = |node: &Node| now_ms.saturating_sub(node.drift.settings.changed_ms);
         let is_over = self.joined_control_planes(&cluster.id).all(|other| version(other) == version(node))
             && self
                 .nodes_of(&cluster.id)
                 .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
-        !cluster.maintenance.paused
-            && cluster.safety_pause().is_none()
+        (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
+            && node.failed_ca_repair().is_none_or(|job| now_ms >= job.retry_at_ms())
             && cluster.maintenance.running().is_none()
-            && cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms))
-            && !self.is_evicting(cluster, now_ms)
-            && (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
-            && self.blocker(node, JobKind::ReconcileControlPlane, false).is_none()
+            && why_unable(node, JobKind::ReconcileControlPlane).is_none()
+            && self.job_blocker(node, JobKind::ReconcileControlPlane, &[], now_ms).is_none()
+    }
+
+    /// Gives a control plane the job that restores the CAs of its kubeconfigs.
+    pub(crate) fn start_ca_repair(&mut self, id: &NodeId) -> Result<(), Refusal> {
+        let (node, kind) = (self.node(id)?, JobKind::ReconcileControlPlane);
+        require(node.needs_ca_repair())?;
+        let (permit, failures) = (self.permit(id, kind, &[])?, node.failed_ca_repair().map_or(0, |job| job.failures));
+        self.add_job(permit, |job| Job { input: JobInput::Task(JobArgument::None), failures, ..job });
+        self.refresh_if_exclusive(kind, id);
+        Ok(())
     }
 
     /// Schedules drift checks if a joined node's new preflight report shows a change, such as a new
@@ -161,9 +158,20 @@ impl State {
     }
 }
 
-/// Checks whether the job restores the CAs of its node's kubeconfigs.
-pub(crate) fn is_machine_drift_check(job: &Job) -> bool {
-    job.kind == JobKind::ReconcileControlPlane && job.task().is_some()
+impl Node {
+    fn failed_ca_repair(&self) -> Option<&Job> {
+        self.jobs
+            .iter()
+            .rfind(|job| job.kind == JobKind::ReconcileControlPlane)
+            .filter(|job| job.state == JobState::Failed)
+    }
+
+    fn needs_ca_repair(&self) -> bool {
+        // A failed repair may have restored the files, with its restarts still pending.
+        let has_work = self.failed_ca_repair().is_some()
+            || (self.drift.settings.is_outdated() && self.preflight.as_ref().is_some_and(lacks_ca));
+        has_work && self.is_control_plane() && self.has_joined() && !self.is_in_maintenance()
+    }
 }
 
 fn lacks_ca(report: &Preflight) -> bool {

@@ -12,6 +12,7 @@ use muster_cluster::condition::ClusterCondition;
 
 use crate::{
     ClusterId, NodeId, Phase, State,
+    disruption::{Blocker, Disruption, Override},
     message::{Message, msg},
     record::{Cluster, ClusterLock, EtcdMember, LockKind, Node, WatchedMember},
 };
@@ -123,12 +124,13 @@ impl State {
     /// Returns why the node cannot join etcd now, or `None` if nothing blocks it. Does not check
     /// whether the `etcd-join` lock is free.
     pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
-        if let Some(job) = self.exclusive_job(cluster) {
-            let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
-            return Some(msg::etcd_join_waits_for_job(&holder, &job.id, &job.kind));
-        }
         if let Some((other, why)) = self.control_planes(cluster).find_map(|it| Some((it, it.why_not_back()?))) {
             return Some(msg::etcd_join_waits_for_node(&other.label(), &why));
+        }
+        // Another join holds the lock.
+        let blocker = self.blocker(node, Disruption::ChangeEtcdMembership, &[Override::Join], self.now_ms);
+        if let Some(blocker) = blocker.filter(|it| !matches!(it, Blocker::Joining(_))) {
+            return Some(msg::etcd_join_waits(&blocker));
         }
         let record = self.clusters.get(cluster)?;
         // A node that resumes a step may already be a member.

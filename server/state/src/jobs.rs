@@ -1,14 +1,15 @@
 //! Job queries and updates that span more than one node's record.
 
 pub(crate) mod commands;
-pub(crate) mod control_plane_lock;
 pub(crate) mod messages;
 pub mod record;
 
 use muster_cluster::JobArgument;
 
 use crate::{
-    Change, ClusterId, JobId, NodeId, State, limits,
+    Change, ClusterId, JobId, State,
+    disruption::Permit,
+    limits,
     record::{Cluster, Job, JobKind, Labelling, LockKind, Node, Relabel},
 };
 
@@ -42,9 +43,10 @@ impl State {
         control_planes.flat_map(|node| &node.jobs).filter_map(|job| Some((job, job.task()?)))
     }
 
-    /// Adds a job of this kind to a node, and returns the job number. `fill` sets the job's
-    /// remaining fields before it is added.
-    pub(crate) fn add_job(&mut self, node: &NodeId, kind: JobKind, fill: impl FnOnce(Job) -> Job) -> u64 {
+    /// Adds the job that `permit` allows, and returns the job number. `fill` sets the job's remaining
+    /// fields before it is added.
+    pub(crate) fn add_job(&mut self, permit: Permit, fill: impl FnOnce(Job) -> Job) -> u64 {
+        let (ref node, kind) = permit.into_parts();
         self.last_job += 1;
         let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
         if let Some(node) = self.nodes.get_mut(node) {

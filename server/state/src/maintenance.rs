@@ -1,27 +1,29 @@
 //! Kubernetes upgrades, drains and reboots (docs/clusters/upgrade-kubernetes.md,
 //! docs/clusters/drain-reboot.md).
 //!
-//! A *cycle* is the maintenance of one node, from its cordon until its health gates (`gates`) pass. A
-//! *sync* is one pass in which the leader cordons, drains and uncordons Nodes, and checks those
-//! gates. An *inspection* is one inspection of the cluster and its etcd.
+//! A *cycle* is the maintenance of one node, from its cordon until its health gates (`gates`) pass. In a
+//! *sync*, the leader cordons, drains and uncordons Nodes, and checks those gates. An *inspection* reads
+//! the state of the cluster and its etcd.
 //!
-//! Start with [`record::maintenance`](crate::maintenance::record), then read `view`, `planner` and
-//! `observe`, which builds the planner's view of a cluster. The `AdvanceMaintenance` command
-//! applies the planner's moves, and `reports` records the results of jobs, syncs and inspections.
+//! Start with [`record`] and [`passes`], then read `view`, `planner` and `observe`, which builds the
+//! planner's view of a cluster. The leader proposes each planned move (`actions`) as an
+//! `AdvanceMaintenance` command, and `reports` records the results of jobs, syncs and inspections.
 //!
-//! The planner runs when that command is applied, so budgets are never checked against stale state.
-//! Changing its rules therefore requires a new state version.
+//! No command calls the planner, so its rules can change without a new state version.
 
+mod actions;
 pub(crate) mod commands;
 mod cordons;
 mod gates;
 pub(crate) mod messages;
 mod observe;
+pub mod passes;
 mod planner;
 pub mod probe;
 pub mod record;
 mod recovery;
 mod reports;
+mod tasks;
 mod view;
 
 use muster_cluster::{
@@ -31,7 +33,10 @@ use muster_cluster::{
 };
 
 pub use planner::plan;
-pub use view::{Etcd, Leaving, Machine, Move, Needs, Plan, Recovery, Request, View, Wait};
+pub use view::{
+    Activity, Agent, CycleView, Etcd, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Recovery,
+    Request, RolloutView, Task, UpdateResult, View, Wait,
+};
 
 use crate::{
     State,
@@ -79,6 +84,7 @@ impl MaintenancePlan<'_> {
             snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.requested_ms >= cluster.maintenance.stage_ms();
         let stops = |wait: &Wait| {
             matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld | Wait::NodeAhead)
+                || matches!(wait, Wait::VersionSkew(_) | Wait::LeftBehind(_))
                 || (*wait == Wait::Snapshot && snapshots_fail && snapshots.pending.is_none())
         };
         self.plan.waits.iter().copied().find(stops)
@@ -116,7 +122,7 @@ impl Node {
         if !self.has_joined() {
             return Some(msg::not_joined_yet());
         }
-        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::jobs::control_plane_lock::why_unable(self, *kind))
+        MAINTENANCE_JOB_KINDS.iter().find_map(|kind| crate::disruption::control_planes::why_unable(self, *kind))
     }
 
     /// Checks whether the node runs Kubernetes `version` or later. Both the installed version and
@@ -148,6 +154,11 @@ impl Node {
         let own = &self.maintenance;
         let reboots = own.cycle.as_ref().is_some_and(|cycle| cycle.is_at_work() && cycle.boot_id.is_some());
         (reboots && own.failure.is_none()).then(|| own.rebooted_ms + JobKind::Reboot.limit_ms())
+    }
+
+    /// Returns the boot ID that a reboot job leaves. A reopened job keeps it, so the machine reboots only once.
+    fn boot_to_leave(&self) -> &str {
+        self.maintenance.cycle.as_ref().and_then(|cycle| cycle.boot_id.as_ref()).unwrap_or(&self.boot_id)
     }
 
     pub(crate) fn has_done(&self, upgrade: &Rollout, kind: JobKind) -> bool {
@@ -204,7 +215,10 @@ impl State {
         let pool_of = |node: &Node| cluster.spec.pool(&node.placement()?.pool);
         let has_work = |node: &Node| {
             let own = &node.maintenance;
-            own.cycle.is_some() || own.request.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
+            own.cycle.is_some()
+                || own.request.is_some()
+                || self.task(cluster, node, now_ms).is_some()
+                || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
         let record = &cluster.maintenance;
         if record.running().is_none() && record.cordon_check.is_none() && !self.nodes_of(&cluster.id).any(has_work) {
@@ -213,19 +227,16 @@ impl State {
         let mut nodes: Vec<&Node> = self.nodes_of(&cluster.id).collect();
         nodes.sort_by_cached_key(|node| node.placement().map(|place| &place.name));
         let view = self.view_of(cluster, &nodes, now_ms);
-        let mut plan = if cluster.has_changed_data() {
-            Plan { waits: vec![Wait::Paused], ..Plan::default() }
-        } else {
-            plan(&view)
-        };
-        plan.sync |= record.cordon_check.is_some() && !cluster.has_changed_data();
+        let mut plan = plan(&view);
+        let has_due_node = nodes.iter().any(|node| self.awaits_sync(cluster, node, now_ms));
+        plan.sync |= (has_due_node || record.cordon_check.is_some()) && !cluster.has_changed_data();
         let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.inspection_ms < upgrade.inspection_from_ms);
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));
         // The cluster gate cannot open while a control plane restarts, so it is not polled.
         let is_poll_due =
             now_ms.saturating_sub(record.sync_ms) >= pause_ms && self.exclusive_job(&cluster.id).is_none();
-        let is_sync_due = is_poll_due || view.machines.iter().any(|it| it.sync_due);
+        let is_sync_due = is_poll_due || has_due_node;
         let is_inspection_due = is_outdated
             || record.inspection_ms < record.moved_ms.min(now_ms.saturating_sub(FAST_POLL_INTERVAL_MS))
             || now_ms.saturating_sub(record.inspection_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
@@ -235,9 +246,13 @@ impl State {
         Some(MaintenancePlan { nodes, view, plan })
     }
 
-    /// Checks whether a new node has the same name as a node that was removed in the middle of a
-    /// drain, reboot or upgrade. The new node takes over that unfinished operation.
-    pub fn has_orphaned_cycle(&self, cluster: &Cluster) -> bool {
-        cluster.maintenance.left_cycles.keys().any(|name| self.node_named(&cluster.id, name).is_some())
+    /// Checks whether a node's cycle needs the next sync, which also shows whether it is Ready after a reboot.
+    fn awaits_sync(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        let is_returning = |cycle: &Cycle| {
+            let pause_ms = poll_interval_ms(now_ms.saturating_sub(cycle.step_ms));
+            cycle.step == Step::Returning && now_ms.saturating_sub(cluster.maintenance.sync_ms) >= pause_ms
+        };
+        self.is_in_sync(cluster, node, now_ms)
+            || (node.maintenance.cycle.as_ref().is_some_and(is_returning) && !self.is_back(cluster, node, now_ms))
     }
 }

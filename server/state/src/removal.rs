@@ -11,18 +11,21 @@ pub(crate) mod messages;
 pub mod record;
 
 use muster_cluster::job::{JobArgument, RemovalMode};
+use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, Reason, State,
+    ClusterId, NodeId, Reason, Refusal, State,
     command::ApproveNode,
+    disruption::{Disruption, Override},
     etcd::{check_removal, commands::schedule_removal},
     maintenance::{
         Leaving,
+        commands::advance_maintenance::require,
         record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
-    message::{Message, msg},
+    message::{Message, ToMessage, msg},
     nodes::commands::remove,
-    record::{Cluster, Job, JobInput, JobKind, Node, Removal, RemovalStage},
+    record::{Cluster, Job, JobKind, Node, Removal, RemovalStage},
     state::Context,
 };
 
@@ -30,17 +33,13 @@ use crate::{
 /// request that etcd rejects causes an event.
 const MEMBER_RETRY_MS: u64 = 30_000;
 
-/// The next action of a node's removal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Action {
-    /// The maintenance planner may drain the node and start its first job.
-    Plan,
+/// A step of a node's removal that needs no job.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RemovalStep {
     /// The removal starts again, because a machine that was confirmed to be off has reconnected.
     Restart,
     /// The etcd member with this ID is scheduled for removal.
     RemoveMember(String),
-    /// The agent is given the job that resets the machine.
-    Reset,
     /// The Node object is queued for deletion.
     DeleteNode,
     /// The node's record is dropped.
@@ -78,33 +77,50 @@ impl Node {
 impl State {
     /// Returns how the maintenance planner must treat `node`, or `None` if it is not being removed.
     pub(crate) fn leaving(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Leaving> {
-        Some(match self.removal_action(cluster, node, node.maintenance.removal.as_ref()?, now_ms) {
-            Ok(Action::Plan) => Leaving::Allowed,
-            Ok(_) => Leaving::Due,
-            Err(_) => Leaving::Waiting,
-        })
+        Some(self.plan_removal(cluster, node, node.maintenance.removal.as_ref()?, now_ms).unwrap_or(Leaving::Waiting))
     }
 
     /// Returns what the removal of `node` waits for, apart from its drain and the maintenance gates.
     pub fn removal_wait(&self, node: &Node) -> Option<Message> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
-        self.removal_action(cluster, node, node.maintenance.removal.as_ref()?, self.now_ms).err()
+        self.plan_removal(cluster, node, node.maintenance.removal.as_ref()?, self.now_ms).err()
     }
 
-    /// Returns the next action of a removal, or what it waits for.
-    fn removal_action(
+    /// Returns the move that the leader proposes for a removal, or what it waits for.
+    fn plan_removal(&self, cluster: &Cluster, node: &Node, removal: &Removal, now_ms: u64) -> Result<Leaving, Message> {
+        let safe = self.safe_removal_move(cluster, node, removal, now_ms)?;
+        let is_early = removal.member_requested_ms != 0 && now_ms < removal.member_requested_ms + MEMBER_RETRY_MS;
+        if let (Leaving::Due(RemovalStep::RemoveMember(id)), true) = (&safe, is_early) {
+            return Err(msg::member_removal_retried(id));
+        }
+        Ok(safe)
+    }
+
+    /// Checks whether the removal of `node` allows a job of this kind. `is_drained` tells whether its
+    /// maintenance cycle is ready for that job.
+    pub(crate) fn may_run_removal_job(&self, cluster: &Cluster, node: &Node, kind: JobKind, is_drained: bool) -> bool {
+        let safe = node.maintenance.removal.as_ref().map(|it| self.safe_removal_move(cluster, node, it, self.now_ms));
+        (safe == Some(Ok(Leaving::Allowed)) && is_drained)
+            || (safe == Some(Ok(Leaving::ResetDue)) && kind == JobKind::Decommission)
+    }
+
+    /// Returns the only move that a removal's stage and its safety checks allow, or the check that fails.
+    fn safe_removal_move(
         &self,
         cluster: &Cluster,
         node: &Node,
         removal: &Removal,
         now_ms: u64,
-    ) -> Result<Action, Message> {
+    ) -> Result<Leaving, Message> {
+        let check_policy = |disruption| {
+            self.blocker(node, disruption, &[Override::Started], now_ms).map_or(Ok(()), |it| Err(it.to_message()))
+        };
         if removal.powered_off && node.attached.is_some() && node.locked.is_none() {
-            return Ok(Action::Restart);
+            return Ok(Leaving::Due(RemovalStep::Restart));
         }
         match removal.stage {
             RemovalStage::Drain | RemovalStage::Stop => {
-                self.check_may_stop(cluster, node, removal).map(|()| Action::Plan)
+                self.check_may_stop(cluster, node, removal).map(|()| Leaving::Allowed)
             }
             RemovalStage::Etcd | RemovalStage::Reset => {
                 if removal.powered_off {
@@ -112,24 +128,26 @@ impl State {
                 }
                 let is_listed = removal.stage == RemovalStage::Etcd;
                 if is_listed && let Some(member) = self.own_member(cluster, node)? {
-                    return member_action(cluster, removal, &member.member.id, now_ms);
+                    check_member_removal(cluster, &member.member.id)?;
+                    check_policy(Disruption::ChangeEtcdMembership)?;
+                    return Ok(Leaving::Due(RemovalStep::RemoveMember(member.member.id.clone())));
                 }
                 if removal.powered_off && checks::had_kubelet(node) {
                     // Only the API can show that the kubelet has stopped since.
                     Err(msg::removal_needs_api())
                 } else if removal.powered_off {
-                    Ok(Action::DeleteNode)
+                    Ok(Leaving::Due(RemovalStep::DeleteNode))
                 } else if node.maintenance_job().is_some() || node.maintenance.failure.is_some() {
                     Err(msg::removal_resets_machine())
                 } else {
-                    checks::check_agent(node).map(|()| Action::Reset)
+                    checks::check_agent(node).and_then(|()| check_policy(Disruption::Wipe)).map(|()| Leaving::ResetDue)
                 }
             }
             RemovalStage::Delete => {
                 let is_queued = node.placement().is_some_and(|place| cluster.nodes_to_delete.contains(&place.name));
                 let problem = &cluster.maintenance.deletion_problem;
                 match (is_queued, problem.is_empty()) {
-                    (false, _) => Ok(Action::Finish),
+                    (false, _) => Ok(Leaving::Due(RemovalStep::Finish)),
                     (true, true) if cluster.is_connected() => Err(msg::removal_deletes_node()),
                     (true, true) => Err(msg::removal_needs_api()),
                     (true, false) => Err(problem.clone()),
@@ -138,29 +156,37 @@ impl State {
         }
     }
 
-    /// Applies the next action of a node's removal, if one is due.
-    pub(crate) fn advance_removal(&mut self, cluster: &ClusterId, id: &NodeId, context: Context) {
-        let (Some(record), Some(node)) = (self.clusters.get(cluster), self.nodes.get(id)) else { return };
-        let Some(removal) = &node.maintenance.removal else { return };
-        let Ok(action) = self.removal_action(record, node, removal, context.now_ms) else { return };
+    /// Applies a step of a node's removal, if its stage and its safety checks allow that step.
+    pub(crate) fn advance_removal(
+        &mut self,
+        cluster: &ClusterId,
+        id: &NodeId,
+        step: RemovalStep,
+        context: Context,
+    ) -> Result<(), Refusal> {
+        let (record, node) = (self.cluster(cluster)?, self.node(id)?);
+        let safe = node.maintenance.removal.as_ref().map(|it| self.safe_removal_move(record, node, it, context.now_ms));
+        require(safe == Some(Ok(Leaving::Due(step.clone()))))?;
         let (name, label) = (node.placement().map(|place| place.name.clone()), node.label());
-        match action {
-            Action::Plan => return,
-            Action::Restart => self.restart_removal(cluster, id),
-            Action::RemoveMember(member) => {
+        match step {
+            RemovalStep::Restart => self.restart_removal(cluster, id),
+            RemovalStep::RemoveMember(member) => {
                 schedule_removal(self, cluster, &member, true, context);
                 self.change_removal(id, |it| (it.is_final, it.member_requested_ms) = (true, context.now_ms));
                 self.node_event(true, Reason::EtcdMemberRemoval, msg::removing_member_of(&member, &label), id);
             }
-            Action::Reset => self.open_removal_job(id, JobKind::Decommission),
-            Action::DeleteNode => {
+            RemovalStep::DeleteNode => {
                 self.change_removal(id, |it| (it.is_final, it.stage) = (true, RemovalStage::Delete));
                 self.clusters.get_mut(cluster).into_iter().for_each(|it| it.nodes_to_delete.extend(name.clone()));
             }
-            Action::Finish => return self.finish_removal(id, context),
+            RemovalStep::Finish => {
+                self.finish_removal(id, context);
+                return Ok(());
+            }
         }
         self.refresh_node(id);
         self.refresh_cluster(cluster);
+        Ok(())
     }
 
     fn change_removal(&mut self, id: &NodeId, change: impl FnOnce(&mut Removal)) {
@@ -169,24 +195,13 @@ impl State {
         }
     }
 
-    /// Gives a node that is being removed the job `LeaveControlPlane` or `Decommission`. The removal
-    /// can no longer be cancelled after this.
-    pub(crate) fn open_removal_job(&mut self, id: &NodeId, kind: JobKind) {
+    /// Records that a node is given the job `LeaveControlPlane` or `Decommission`. Its removal can no
+    /// longer be cancelled after this.
+    pub(crate) fn prepare_removal_job(&mut self, id: &NodeId, kind: JobKind) {
         let Some(node) = self.nodes.get_mut(id) else { return };
-        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
-        // Only the agent can remove the member if Muster cannot issue itself an etcd certificate.
-        let is_by_agent = kind == JobKind::LeaveControlPlane && cluster.is_some_and(|it| !checks::has_etcd_key(it));
-        let argument = match cluster.is_some_and(|it| it.spec.has_external_etcd()) {
-            true => JobArgument::Removal(RemovalMode::ExternalEtcd),
-            false if is_by_agent => JobArgument::Removal(RemovalMode::RemoveMember),
-            false => JobArgument::None,
-        };
         node.withdraw_jobs(|_| true, msg::node_is_being_removed(), self.now_ms);
-        node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.enter(Step::Working, self.now_ms));
         let stage = if kind == JobKind::Decommission { RemovalStage::Reset } else { RemovalStage::Stop };
         self.change_removal(id, |it| (it.is_final, it.stage) = (true, stage));
-        self.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument), ..job });
-        self.refresh_if_exclusive(kind, id);
     }
 
     /// Advances a removal after its job `LeaveControlPlane` or `Decommission` has succeeded.
@@ -313,15 +328,27 @@ impl State {
     }
 }
 
-/// Returns the action that removes the listed etcd member `id`, or what prevents it now.
-fn member_action(cluster: &Cluster, removal: &Removal, id: &str, now_ms: u64) -> Result<Action, Message> {
+impl Cluster {
+    /// Returns the input of the job `LeaveControlPlane` or `Decommission`.
+    pub(crate) fn removal_argument(&self, kind: JobKind) -> JobArgument {
+        if self.spec.has_external_etcd() {
+            JobArgument::Removal(RemovalMode::ExternalEtcd)
+        } else if kind == JobKind::LeaveControlPlane && !checks::has_etcd_key(self) {
+            // Only the agent can remove the member if Muster cannot issue itself an etcd certificate.
+            JobArgument::Removal(RemovalMode::RemoveMember)
+        } else {
+            JobArgument::None
+        }
+    }
+}
+
+/// Checks that the leader can remove the listed etcd member `id` now.
+fn check_member_removal(cluster: &Cluster, id: &str) -> Result<(), Message> {
     let view = cluster.etcd.as_ref().ok_or_else(msg::etcd_not_listed_yet)?;
     if !checks::has_etcd_key(cluster) {
         return Err(msg::member_needs_etcdctl(&id));
     } else if let Some(pending) = view.removals.first() {
         return Err(msg::etcd_join_waits_for_removal(&pending.member));
     }
-    check_removal(&view.members, id).map_err(|why| msg::detail(&checks::arithmetic(&view.members, id), &why))?;
-    let is_due = removal.member_requested_ms == 0 || now_ms >= removal.member_requested_ms + MEMBER_RETRY_MS;
-    if is_due { Ok(Action::RemoveMember(id.to_owned())) } else { Err(msg::member_removal_retried(&id)) }
+    check_removal(&view.members, id).map_err(|why| msg::detail(&checks::arithmetic(&view.members, id), &why))
 }

@@ -19,7 +19,7 @@ use muster_cluster::condition::{
 
 use crate::{
     NodeId, Phase, State,
-    jobs::control_plane_lock::why_unable,
+    disruption::control_planes::why_unable,
     message::{Message, msg},
     record::{Cluster, Job, JobKind, JobState, Node, Restore, RestoreStage},
 };

@@ -212,3 +212,19 @@ pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> Appr
         ignores_other_clusters: false,
     }
 }
+
+thread_local! {
+    static REMOVED_RULE: std::cell::Cell<Option<crate::disruption::Rule>> = const { std::cell::Cell::new(None) };
+}
+
+/// Runs `test` with `rule` removed from the disruption policy, on the current thread only.
+pub fn without_rule<T>(rule: crate::disruption::Rule, test: impl FnOnce() -> T) -> T {
+    REMOVED_RULE.set(Some(rule));
+    let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(test));
+    REMOVED_RULE.set(None);
+    result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+pub(crate) fn is_rule_removed(rule: crate::disruption::Rule) -> bool {
+    REMOVED_RULE.get() == Some(rule)
+}

@@ -24,7 +24,9 @@ pub struct RenewCertificates {
 
 impl RenewCertificates {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        state.cluster(&self.cluster)?;
+        if state.cluster(&self.cluster)?.is_restoring() {
+            return Err(Refusal::invalid("cluster", msg::cluster_is_restored()));
+        }
         let joined = state.control_planes(&self.cluster).filter(|node| node.has_joined());
         let joined: Vec<NodeId> = joined.map(|node| node.id.clone()).collect();
         if joined.is_empty() {
@@ -34,7 +36,7 @@ impl RenewCertificates {
         let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::JOB_START_TIMEOUT_MS) } else { 0 };
         for id in &joined {
             if let Some(renewal) = state.renewal_mut(id) {
-                *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
+                *renewal = Renewal { requested: true, requested_ms: context.now_ms, forced_until_ms };
             }
             if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
                 let why = msg::disconnected_during_forced_renewal();

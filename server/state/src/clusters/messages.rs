@@ -9,7 +9,6 @@ messages! {
     cluster_deleted(name, nodes, reason) = "cluster {name} was deleted, with {nodes} nodes and its CA keys: {reason}";
     version_change_detected(version, before) =
         "the control planes now run {version} instead of {before}: new machines are checked against that version";
-    no_drift_check_due() = "no drift check is due";
     nodes_per_command() = "Nodes per command";
     rbac_applied(again) = "the leader has applied Muster's RBAC{again}, as a cluster administrator";
     condition_changed(kind, status, message) = "{kind} is {status}: {message}";

@@ -190,13 +190,8 @@ pub struct Renewal {
     /// The time until which the renewal may run while other control-plane nodes are down, in Unix
     /// milliseconds.
     pub forced_until_ms: u64,
-    /// The number of consecutive failures.
-    pub failures: u32,
-    /// The earliest time at which the renewal is retried, in Unix milliseconds. `u64::MAX` means
-    /// that it is retried only at a user's request.
-    pub retry_at_ms: u64,
-    /// The error of the last renewal attempt. Empty if none has failed.
-    pub problem: Message,
+    /// When a user last requested the renewal, in Unix milliseconds. Earlier failures cause no backoff.
+    pub requested_ms: u64,
 }
 
 /// The names of a cluster's removed nodes, and the names that join commands were issued for.

@@ -1,39 +1,8 @@
 //! State machine commands for drift correction.
 
-use muster_cluster::JobArgument;
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
-    drift::is_machine_drift_check,
-    message::msg,
-    record::{Job, JobInput, JobKind, JobState},
-    state::Context,
-};
-
-/// Creates a job that restores the CAs that kubeadm dropped from a control-plane node's kubeconfigs.
-/// Replies with the job number.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ReconcileMachine {
-    /// The node to reconcile.
-    pub node: NodeId,
-}
-
-impl ReconcileMachine {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<u64, Refusal> {
-        let node = state.node(&self.node)?;
-        if !state.is_ca_repair_due(node, context.now_ms) {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::no_drift_check_due() });
-        }
-        let last = node.jobs.iter().rfind(|job| is_machine_drift_check(job));
-        let failures = last.filter(|job| job.state == JobState::Failed).map_or(0, |job| job.failures);
-        let (kind, input) = (JobKind::ReconcileControlPlane, JobInput::Task(JobArgument::None));
-        let number = state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
-        state.refresh_if_exclusive(kind, &self.node);
-        Ok(number)
-    }
-}
+use crate::{Change, ClusterId, NodeName, Reason, Refusal, State, message::msg, state::Context};
 
 /// Records that the leader has checked the labels and taints of Nodes for drift.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

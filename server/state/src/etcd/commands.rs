@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State,
+    disruption::{Disruption, Override, rules},
     etcd::{check_removal, left_behind},
-    message::{Message, msg},
-    record::{EtcdRemoval, LockKind},
+    message::{Message, ToMessage, msg},
+    record::{EtcdRemoval, LockKind, Node},
     state::Context,
 };
 
@@ -104,6 +105,12 @@ impl RemoveEtcdMember {
         // One removal at a time, so that the remaining members are counted after each.
         if let Some(other) = view.removals.iter().find(|removal| removal.member != self.member) {
             return Err(Refusal::Etcd(msg::etcd_removal_in_progress(&other.member)));
+        }
+        let is_owner = |node: &&Node| state.member_of(node).is_some_and(|own| own.member.id == self.member);
+        let owner = state.control_planes(&self.cluster).find(is_owner);
+        let mut rules = rules(Disruption::ChangeEtcdMembership, &[Override::Now]).filter(|_| watched.is_voter());
+        if let Some(blocker) = rules.find_map(|rule| state.violation(rule, cluster, owner, context.now_ms)) {
+            return Err(Refusal::Etcd(blocker.to_message()));
         }
         let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());
         let text = msg::etcd_removal_requested(&watched.describe(), &reason);

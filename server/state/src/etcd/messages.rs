@@ -33,7 +33,7 @@ messages! {
     etcd_would_lose_quorum(member, left, voters) =
         "without {member} only {left} of {voters} voters would be healthy, and etcd would lose quorum; bring another \
          member back, or remove an unhealthy one first";
-    etcd_join_waits_for_job(holder, id, kind) = "cannot join etcd while {holder} runs {id} ({kind})";
+    etcd_join_waits(why) = "cannot join etcd yet: {why}";
     etcd_join_waits_for_node(node, why) = "cannot join etcd until {node} is back: {why}";
     former_member_being_removed(id) = "etcd member {id}, which was at this machine's address, is being removed";
     former_member_still_listed(member, name, id) =

@@ -47,7 +47,7 @@ impl BeginSnapshot {
         }
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
         let input = JobInput::Task(JobArgument::Snapshot(SnapshotJob { id: key.id.clone(), without_quorum }));
-        state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
+        state.add_job(state.permit(&taker, JobKind::TakeSnapshot, &[])?, |job| Job { input, ..job });
         if let Some(Cluster { snapshots, etcd_data, .. }) = state.clusters.get_mut(&id) {
             etcd_data.revision_before_snapshot = etcd_data.revision;
             if snapshots.pending.replace(key).is_some() {

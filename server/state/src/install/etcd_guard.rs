@@ -58,7 +58,7 @@ impl State {
     }
 
     /// Returns why the machine of `node` is or may be an etcd member of any cluster, if it may.
-    pub(super) fn etcd_guard(&self, node: &Node) -> Option<Message> {
+    pub(crate) fn etcd_guard(&self, node: &Node) -> Option<Message> {
         self.clusters.values().find_map(|cluster| {
             // An agent that responds at the same time runs on another machine with equal identifiers.
             let is_same_machine = |other: &&Node| {

@@ -6,8 +6,10 @@ use muster_cluster::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, JobId, NodeId, PauseReason, Reason, Refusal, State, etcd, limits,
-    message::{Message, ToMessage, msg},
+    ClusterId, JobId, NodeId, PauseReason, Reason, Refusal, State,
+    disruption::Override,
+    etcd, limits,
+    message::{Message, msg},
     planted::{Bug, is_planted},
     record::{ClusterLock, Job, JobInput, JobKind, JobState, LockKind, Node, Role},
     state::Context,
@@ -250,22 +252,13 @@ impl SubmitJob {
         if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {
             return Err(Refusal::invalid("after", msg::invalid_job_dependency()));
         }
-        let is_renewal = self.kind == JobKind::RenewCertificates;
-        let is_exclusive = self.kind.lock() == Some(LockKind::ControlPlane);
-        let hindrance = match is_renewal {
-            true => state.renewal_blocker(node, state.now_ms),
-            false => is_exclusive.then(|| state.blocker(node, self.kind, false)).flatten(),
-        };
-        if let Some(hindrance) = hindrance {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: hindrance.to_message() });
+        if self.kind == JobKind::RenewCertificates {
+            return state.start_renewal(&self.node, &[Override::Now], self.after);
         }
-        if is_renewal {
-            state.renewal_mut(&self.node);
-        }
-        let number = state.add_job(&self.node, self.kind, |job| Job { input, after: self.after, ..job });
+        let permit = state.permit(&self.node, self.kind, &[Override::Now])?;
+        let number = state.add_job(permit, |job| Job { input, after: self.after, ..job });
         let text = msg::job_requested(&JobId::numbered(number), &self.kind);
         state.node_event(false, Reason::JobSubmitted, text, &self.node);
-        state.refresh_if_exclusive(self.kind, &self.node);
         Ok(number)
     }
 }

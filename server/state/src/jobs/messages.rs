@@ -28,10 +28,6 @@ messages! {
     job_completed(id, kind, elapsed_ms) = "{id} ({kind}) completed in {elapsed_ms} ms";
     disconnected_too_long() = "the machine was disconnected for an hour";
     waiting_jobs_cancelled(why) = "jobs that had not started were cancelled: {why}";
-    blocked_by_job(name, kind) = "{name} must finish job {kind} first";
-    blocked_by_join(name) = "control plane {name} is joining";
-    blocked_by_outage(name, why) = "control plane {name} is down: {why}";
-    cannot_run_job(name, why) = "{name} cannot run the job: {why}";
     not_a_control_plane() = "it is not a control plane";
     disconnected_during_job(id, kind) = "it disconnected during {id} ({kind})";
     upgrade_renews_certificates() = "the control planes are being upgraded, which also renews their certificates";

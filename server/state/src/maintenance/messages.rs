@@ -16,6 +16,8 @@ messages! {
     stage_kubelets() = "draining the machines and upgrading their kubelets";
     upgrade_completed(from, to, seconds) = "the upgrade from {from} to {to} completed in {seconds} s";
     upgrade_completed_with_skips(done, skipped) = "{done}; skipped machines: {skipped}";
+    node_left_behind() = "the rollout continues without this node, because its pool's maxFailed allows the failure";
+    planned_move_preconditions() = "the preconditions of a planned move";
     reboot_required() = ", which the machine reports as required";
     drain_started(purpose, required) = "cordoning and draining the node: {purpose}{required}";
     upgrade_to(version) = "upgrade to {version}";

@@ -1,19 +1,24 @@
 //! Builds the maintenance planner's input from the records of a cluster and its nodes.
 
 use muster_cluster::{
+    JobKinds,
     enums::Reboot,
     maintenance::{drain::REBOOT_REQUIRED, upgrade::Inspection},
-    release::{EtcdVerdict, VersionNumbers},
+    release::{EtcdVerdict, KUBELET_SKEW, VersionNumbers},
 };
 
-use super::record::{Cycle, Purpose, Rollout, Step};
-use super::{Etcd, Machine, Needs, Request, View, poll_interval_ms};
+use super::{
+    Activity, Agent, CycleView, Etcd, Exemption, Health, Machine, PoolView, Progress, Request, RolloutView,
+    UpdateResult, View, Wait,
+    passes::{CONFIGURATION, UPGRADE},
+    record::{ClusterMaintenance, Purpose, Rollout, Stage, Step},
+};
 use crate::{
     State,
     command::Publication,
     configuration::Expected,
-    jobs::control_plane_lock::why_down,
-    record::{Cluster, JobKind, Node, Pool},
+    disruption::{Override, Rule, control_planes::why_down},
+    record::{Cluster, JobKind, Node, Pool, Role},
 };
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
@@ -25,6 +30,17 @@ const TRUSTED_MS: u64 = 60_000;
 /// The minimum time between reboots of a machine that still reports that it needs one.
 const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
 
+fn jobs<const N: usize>(all: [(JobKind, bool); N]) -> JobKinds {
+    all.into_iter().filter_map(|(kind, is_needed)| is_needed.then_some(kind)).collect()
+}
+
+impl ClusterMaintenance {
+    /// Checks whether the leader has recently listed which Nodes are unavailable.
+    pub(crate) fn has_fresh_sync(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.sync_ms) < SYNC_FRESH_MS
+    }
+}
+
 impl Node {
     pub(super) fn wants_reboot(&self, pool: Option<&Pool>, now_ms: u64) -> bool {
         pool.is_some_and(|pool| pool.reboot == Reboot::WhenRequired)
@@ -35,9 +51,9 @@ impl Node {
     }
 
     /// Returns the jobs that the node still needs to reach the configuration generation `expected`.
-    fn configuration_needs(&self, rollout: &Rollout, expected: &Expected<'_>) -> Needs {
+    fn configuration_needs(&self, rollout: &Rollout, expected: &Expected<'_>) -> JobKinds {
         if self.maintenance.skipped_in == rollout.number {
-            return Needs::default();
+            return JobKinds::default();
         }
         let outdated = expected.outdated(self, rollout.options.overwrite_drift);
         // The agent reports its new configuration before the result of its job.
@@ -47,7 +63,12 @@ impl Node {
         let kubelet = needs(outdated.kubelet, JobKind::UpdateKubelet);
         let kubeconfigs = needs(outdated.kubeconfigs, JobKind::UpdateKubeconfigs);
         let fetch = needs(control_plane || kubeconfigs || kubelet, JobKind::PrepareUpdate);
-        Needs { fetch, etcd: false, control_plane, kubeconfigs, kubelet }
+        jobs([
+            (JobKind::PrepareUpdate, fetch),
+            (JobKind::UpdateControlPlane, control_plane),
+            (JobKind::UpdateKubeconfigs, kubeconfigs),
+            (JobKind::UpdateKubelet, kubelet),
+        ])
     }
 
     /// Checks whether an upgrade to `version` would downgrade the node. A backup can hold an upgrade
@@ -63,7 +84,7 @@ impl Node {
 
     /// Returns the jobs that the node still needs to reach `version`, the Kubernetes version being
     /// rolled out.
-    fn needs(&self, upgrade: &Rollout, version: Option<VersionNumbers>) -> Needs {
+    fn needs(&self, upgrade: &Rollout, version: Option<VersionNumbers>) -> JobKinds {
         let is_diskless = self.upgrades_by_reboot();
         // A diskless machine's image has only one version: the upgrade's last.
         let is_left_out = self.maintenance.skipped_in == upgrade.number
@@ -74,22 +95,67 @@ impl Node {
         let is_in_cycle = self.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
         let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_cycle;
         if is_left_out || was_there || self.runs_later_than(version) || !lacks(JobKind::UpdateKubelet) {
-            return Needs::default();
+            return JobKinds::default();
         }
         let is_old_member = |name: &String| self.placement().is_some_and(|place| place.name.as_str() == name);
-        Needs {
-            fetch: !is_diskless && lacks(JobKind::PrepareUpdate),
-            etcd: self.is_control_plane()
-                && lacks(JobKind::UpgradeEtcd)
-                && upgrade.old_members.iter().any(is_old_member),
-            control_plane: self.is_control_plane() && lacks(JobKind::UpdateControlPlane),
-            kubeconfigs: false,
-            kubelet: true,
-        }
+        let is_old = self.is_control_plane() && upgrade.old_members.iter().any(is_old_member);
+        jobs([
+            (JobKind::PrepareUpdate, !is_diskless && lacks(JobKind::PrepareUpdate)),
+            (JobKind::UpgradeEtcd, is_old && lacks(JobKind::UpgradeEtcd)),
+            (JobKind::UpdateControlPlane, self.is_control_plane() && lacks(JobKind::UpdateControlPlane)),
+            (JobKind::UpdateKubelet, true),
+        ])
+    }
+
+    fn is_left_behind(&self, rollout: &Rollout) -> bool {
+        self.maintenance.skipped_in == rollout.number && self.maintenance.tolerated_failure.is_some()
     }
 }
 
 impl Cluster {
+    /// Returns a function that gives the jobs that a node still needs in the rollout's current run.
+    fn needs(&self) -> impl Fn(&Node) -> JobKinds {
+        let rollout = self.maintenance.running();
+        let version = rollout.and_then(|rollout| VersionNumbers::of(rollout.version()));
+        let expected = self.rolling_generation().map(|generation| Expected::new(self, generation));
+        move |node| match (rollout, &expected) {
+            (Some(rollout), Some(expected)) => node.configuration_needs(rollout, expected),
+            (Some(rollout), None) => node.needs(rollout, version),
+            (None, _) => JobKinds::default(),
+        }
+    }
+
+    /// Returns the jobs that `node` still needs in the rollout's current run.
+    pub(super) fn needs_of(&self, node: &Node) -> JobKinds {
+        self.needs()(node)
+    }
+
+    /// Returns the drain, reboot or removal that waits to begin on `node`, if any.
+    pub(super) fn request_of(&self, node: &Node, now_ms: u64) -> Option<Request> {
+        if let Some(request) = &node.maintenance.request {
+            let overrides: &[Override] = if request.now { &[Override::Now] } else { &[Override::Requested] };
+            return Some(Request { purpose: request.purpose, overrides });
+        }
+        let is_idle = self.maintenance.running().is_none() && node.maintenance.cycle.is_none();
+        (is_idle && node.wants_reboot(self.pool_of(node), now_ms))
+            .then_some(Request { purpose: Purpose::Reboot, overrides: &[] })
+    }
+
+    /// Returns the job that follows the drain in the node's maintenance cycle, if any.
+    pub(super) fn cycle_job(&self, node: &Node) -> Option<JobKind> {
+        match node.maintenance.cycle.as_ref()?.purpose {
+            // A diskless machine changes its configuration in place.
+            Purpose::Update if node.upgrades_by_reboot() && self.rolling_generation().is_none() => {
+                Some(JobKind::Reboot)
+            }
+            Purpose::Update => Some(JobKind::UpdateKubelet),
+            Purpose::Reboot => Some(JobKind::Reboot),
+            Purpose::Remove if node.is_control_plane() => Some(JobKind::LeaveControlPlane),
+            Purpose::Remove => Some(JobKind::Decommission),
+            Purpose::Drain => None,
+        }
+    }
+
     /// Checks whether all etcd members except the one named by `but` responded, in a cluster
     /// inspection that started at or after `from_ms`.
     fn are_etcd_members_healthy(&self, from_ms: u64, but: Option<&str>) -> bool {
@@ -103,132 +169,172 @@ impl Cluster {
 }
 
 impl State {
+    /// Checks that no control plane's components still need the rollout's current run.
+    pub(super) fn are_control_planes_updated(&self, cluster: &Cluster) -> bool {
+        let needs = cluster.needs();
+        self.control_planes(&cluster.id).all(|node| !needs(node).contains(JobKind::UpdateControlPlane))
+    }
+
+    /// Returns how many more workers of `pool` the running rollout may leave behind.
+    pub(super) fn failure_tolerance(&self, cluster: &Cluster, pool: &Pool) -> u32 {
+        let Some(rollout) = cluster.maintenance.running().filter(|_| pool.max_failed > 0) else { return 0 };
+        let of_pool = self.nodes_of(&cluster.id).filter(|it| it.placement().is_some_and(|it| it.pool == pool.name));
+        of_pool.filter(|node| node.is_left_behind(rollout)).fold(pool.max_failed, |left, _| left.saturating_sub(1))
+    }
+
+    /// Checks whether `node` is healthy again after its reboot.
+    pub(super) fn is_back(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        let Some(cycle) = node.maintenance.cycle.as_ref().filter(|it| it.step == Step::Returning) else { return false };
+        let record = &cluster.maintenance;
+        let is_ready = node.counts_as_ready()
+            && record.sync_started_ms >= cycle.step_ms
+            && !node.placement().is_some_and(|place| record.unavailable.contains(&place.name));
+        let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(cycle.step_ms, None);
+        // If the reboot has not restored the API, it must not hold up the repair of other nodes.
+        let was_in_vain = || {
+            cycle.purpose == Purpose::Reboot && cycle.step_ms + TRUSTED_MS <= now_ms && self.is_api_down(cluster, node)
+        };
+        node.why_unable().is_none() && ((is_ready && (!node.is_control_plane() || is_well())) || was_in_vain())
+    }
+
+    /// Describes the node's maintenance cycle, if it has one.
+    pub(super) fn cycle_view(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<CycleView> {
+        let (cycle, job) = (node.maintenance.cycle.as_ref()?, cluster.cycle_job(node));
+        let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
+        // Update jobs check the other etcd members themselves.
+        let awaits_etcd = || {
+            node.is_control_plane()
+                && job != Some(JobKind::UpdateKubelet)
+                && !cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), Some(&node.label()))
+        };
+        let progress = match cycle.step {
+            Step::Draining if !self.may_evict(cluster, node, now_ms) => Progress::Pending,
+            Step::Draining if cycle.is_slow(now_ms) => Progress::Slow,
+            Step::Draining => Progress::Evicting,
+            Step::Drained if cycle.awaits_probe() => Progress::AwaitsProbe,
+            Step::Drained if cycle.step_ms < trusted_from_ms => Progress::Stale,
+            Step::Drained | Step::Working if awaits_etcd() => Progress::AwaitsEtcd,
+            Step::Drained | Step::Working => Progress::Ready,
+            Step::Returning if self.is_back(cluster, node, now_ms) => Progress::Ready,
+            Step::Returning | Step::Uncordoning | Step::Verifying | Step::Held => Progress::Pending,
+        };
+        Some(CycleView { purpose: cycle.purpose, job, step: cycle.step, progress, is_urgent: cycle.now })
+    }
+
+    fn violations(&self, rules: &[Rule], cluster: &Cluster, node: Option<&Node>, now_ms: u64) -> Vec<Rule> {
+        rules.iter().copied().filter(|rule| self.violation(*rule, cluster, node, now_ms).is_some()).collect()
+    }
+
     pub(super) fn view_of(&self, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> View {
-        let (record, drift) = (&cluster.maintenance, &cluster.drift);
-        let upgrade = record.running();
-        let version = upgrade.and_then(|upgrade| VersionNumbers::of(upgrade.version()));
-        let generation = cluster.rolling_generation();
-        let expected = generation.map(|generation| Expected::new(cluster, generation));
-        let machine = |node: &&Node| {
-            let machine = self.machine(cluster, node, version, now_ms);
-            let Some((rollout, expected)) = upgrade.zip(expected.as_ref()) else { return machine };
-            // A diskless machine changes its configuration in place.
-            Machine { needs: node.configuration_needs(rollout, expected), diskless: false, ..machine }
-        };
-        let machines: Vec<Machine> = nodes.iter().map(machine).collect();
-        let configures = expected.is_some();
-        let mut sizes = vec![0; cluster.spec.pools.len()];
-        let members =
-            machines.iter().zip(nodes).filter(|(machine, node)| node.has_joined() || machine.counts_as_down());
-        members.for_each(|(machine, _)| sizes[machine.pool] += 1);
-        let verdict = cluster.etcd_verdict();
-        let is_sync_fresh = now_ms.saturating_sub(record.sync_ms) < SYNC_FRESH_MS;
-        // A control plane that joined late is upgraded in the next stage, before any kubelet.
-        let reports_version = |node: &Node| {
-            cluster.health.api_server_versions.get(&node.label()).and_then(|text| VersionNumbers::of(text)) >= version
-                || upgrade.is_some_and(|upgrade| node.needs(upgrade, version).control_plane)
-        };
+        let (record, needs) = (&cluster.maintenance, cluster.needs());
+        let machines: Vec<Machine> =
+            nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
+        let pools = self.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
+        let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];
         View {
-            stage: record.stage(),
-            has_node_ahead: upgrade.is_some() && self.nodes_ahead(cluster).next().is_some(),
-            paused: record.paused || cluster.safety_pause().is_some(),
-            is_window_open: upgrade.is_some_and(|upgrade| upgrade.options.ignores_window)
-                || cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)),
-            etcd: match &verdict {
-                None | Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unknown,
-                Some(EtcdVerdict::TooOld(_)) => Etcd::TooOld,
-                Some(EtcdVerdict::Old(_)) => Etcd::Old,
-                Some(EtcdVerdict::Fit) => Etcd::Fit,
-            },
-            has_etcd_step: matches!((&verdict, upgrade), (Some(EtcdVerdict::Old(old)), Some(upgrade))
-                if old.iter().all(|member| upgrade.old_members.contains(member))),
-            etcd_has_changed: verdict.is_none(),
-            configures,
-            awaits_virtual_ip: generation.is_some_and(|it| cluster.configuration.switches_endpoint(it))
-                && !cluster.spec.kubernetes.virtual_ip.is_empty()
-                && !self.is_virtual_ip_applied(cluster),
-            publication: upgrade.and_then(|rollout| match rollout.publication {
-                Publication::Waiting(_) => None,
-                Publication::Done => Some(true),
-                Publication::Failed(_) => Some(false),
-            }),
-            has_snapshot: upgrade.is_some_and(|upgrade| upgrade.options.no_snapshot)
-                || (configures && !machines.iter().any(|machine| machine.needs.control_plane))
-                || cluster.spec.has_external_etcd()
-                || self.newest_snapshot(cluster).is_some_and(|snapshot| snapshot.taken_ms >= record.stage_ms()),
-            settings_kept: configures
-                || ((drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)
-                    && self.joined_control_planes(&cluster.id).all(reports_version)),
-            knows_who_is_down: is_sync_fresh,
+            rollout: self.rollout_view(cluster, nodes, &machines),
+            violations: self.violations(&of_cluster, cluster, None, now_ms),
+            has_fresh_sync: record.has_fresh_sync(now_ms),
             leases_renewed: self.are_leases_renewed(cluster),
-            addons_ready: is_sync_fresh && record.has_seen_addons_ready(),
-            budgets: cluster.spec.pools.iter().zip(sizes).map(|(pool, size)| pool.budget(size)).collect(),
+            addons_ready: record.has_fresh_sync(now_ms) && record.has_seen_addons_ready(),
+            pools: pools
+                .map(|(usage, pool)| PoolView { usage, tolerance: self.failure_tolerance(cluster, pool) })
+                .collect(),
             machines,
         }
     }
 
-    fn machine(&self, cluster: &Cluster, node: &Node, version: Option<VersionNumbers>, now_ms: u64) -> Machine {
-        let (own, place, upgrade) = (&node.maintenance, node.placement(), cluster.maintenance.running());
-        // A pool cannot be removed from the spec while it has a node.
-        let pool = cluster.spec.pools.iter().position(|pool| place.is_some_and(|place| place.pool == pool.name));
-        let (cycle, has_joined, control_plane) = (own.cycle.as_ref(), node.has_joined(), node.is_control_plane());
-        let able = node.why_unable().is_none();
-        let (record, name) = (&cluster.maintenance, place.map(|place| place.name.as_str()));
-        let is_unavailable = place.is_some_and(|place| record.unavailable.contains(&place.name));
-        let is_back = |cycle: &Cycle| {
-            let is_ready = record.sync_started_ms >= cycle.step_ms && !is_unavailable;
-            let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(cycle.step_ms, None);
-            // If the reboot has not restored the API, it must not hold up the repair of other nodes.
-            let was_in_vain = || {
-                cycle.purpose == Purpose::Reboot
-                    && cycle.step_ms + TRUSTED_MS <= now_ms
-                    && self.is_api_down(cluster, node)
-            };
-            cycle.step == Step::Returning
-                && able
-                && ((node.counts_as_ready() && is_ready && (!control_plane || is_well())) || was_in_vain())
+    fn rollout_view(&self, cluster: &Cluster, nodes: &[&Node], machines: &[Machine]) -> Option<RolloutView> {
+        let (record, drift, generation) = (&cluster.maintenance, &cluster.drift, cluster.rolling_generation());
+        let (rollout, stage) = record.running().zip(record.stage())?;
+        let version = VersionNumbers::of(rollout.version());
+        // A control plane that joined late is upgraded before any kubelet.
+        let reports_version = |node: &Node| {
+            cluster.health.api_server_versions.get(&node.label()).and_then(|text| VersionNumbers::of(text)) >= version
+                || node.needs(rollout, version).contains(JobKind::UpdateControlPlane)
         };
-        // A node sync also shows whether a machine is Ready after its reboot.
-        let is_sync_due = |cycle: &Cycle| {
-            let is_due =
-                now_ms.saturating_sub(record.sync_ms) >= poll_interval_ms(now_ms.saturating_sub(cycle.step_ms));
-            self.is_in_sync(cluster, node, now_ms) || (cycle.step == Step::Returning && is_due && !is_back(cycle))
+        let breaks_skew = |node: &&Node| {
+            let own = node.preflight.as_ref().and_then(|report| VersionNumbers::of(&report.kubelet_version));
+            node.maintenance.skipped_in == rollout.number
+                && own.zip(version).is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor)
         };
-        let trusted_from_ms = now_ms.saturating_sub(TRUSTED_MS);
-        let do_others_answer =
-            |cycle: &Cycle| cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), name);
-        // A node that is already drained has no Pods to evict, and may be where DNS ran.
-        let is_held_back = |evicts| cluster.blocking_condition(name.unwrap_or_default(), evicts).is_some();
+        let skewed = || nodes.iter().position(breaks_skew).filter(|_| generation.is_none() && stage <= Stage::Etcd);
+        Some(RolloutView {
+            passes: if generation.is_some() { CONFIGURATION } else { UPGRADE },
+            stage,
+            overrides: rollout.overrides(),
+            halt: self.nodes_ahead(cluster).next().map(|_| Wait::NodeAhead).or_else(|| skewed().map(Wait::VersionSkew)),
+            etcd: match cluster.etcd_verdict() {
+                None => Etcd::Unknown,
+                Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unhealthy,
+                Some(EtcdVerdict::TooOld(_)) => Etcd::TooOld,
+                Some(EtcdVerdict::Old(old)) if old.iter().all(|it| rollout.old_members.contains(it)) => {
+                    Etcd::OldAndListed
+                }
+                Some(EtcdVerdict::Old(_)) => Etcd::Old,
+                Some(EtcdVerdict::Fit) => Etcd::Fit,
+            },
+            awaits_virtual_ip: generation.is_some_and(|it| cluster.configuration.switches_endpoint(it))
+                && !cluster.spec.kubernetes.virtual_ip.is_empty()
+                && !self.is_virtual_ip_applied(cluster),
+            publication: match rollout.publication {
+                Publication::Waiting(_) => None,
+                Publication::Done => Some(true),
+                Publication::Failed(_) => Some(false),
+            },
+            has_snapshot: rollout.options.no_snapshot
+                || (generation.is_some() && !machines.iter().any(|it| it.needs.contains(JobKind::UpdateControlPlane)))
+                || cluster.spec.has_external_etcd()
+                || self.newest_snapshot(cluster).is_some_and(|snapshot| snapshot.taken_ms >= record.stage_ms()),
+            settings_kept: generation.is_some()
+                || ((drift.upgraded_ms == 0 || drift.settings.checked_ms > drift.upgraded_ms)
+                    && self.joined_control_planes(&cluster.id).all(reports_version)),
+        })
+    }
+
+    fn machine(&self, cluster: &Cluster, node: &Node, needs: JobKinds, now_ms: u64) -> Machine {
+        let (own, rollout) = (&node.maintenance, cluster.maintenance.running());
+        let name = node.placement().map_or("", |place| place.name.as_str());
+        let is_held_back = |evicts| cluster.blocking_condition(name, evicts).is_some();
         Machine {
-            pool: pool.unwrap_or_default(),
-            control_plane,
-            diskless: node.upgrades_by_reboot(),
-            joining: !has_joined && (!node.has_stopped() || node.is_returning()),
-            able,
-            down: (has_joined && !node.counts_as_ready()) || node.is_returning() || is_unavailable,
-            hindered: control_plane && self.blocker(node, JobKind::UpdateControlPlane, false).is_some(),
+            pool: cluster.pool_index(node),
+            role: node.placement().map_or(Role::Worker, |place| place.role),
+            agent: match node.why_unable() {
+                None => Agent::Ready,
+                Some(_) if !node.has_joined() && (!node.has_stopped() || node.is_returning()) => Agent::Joining,
+                Some(_) => Agent::Unable,
+            },
+            availability: cluster.availability(node),
+            violations: self.violations(&[Rule::Exclusion, Rule::Quorum], cluster, Some(node), now_ms),
             // A failed job may be the cause of a condition that names no node, and its retry the repair.
-            degraded: control_plane && is_held_back(false) && !node.has_failed_restart(),
-            may_repair: self.may_repair(cluster, node, now_ms),
-            ignores_addons: cluster.ignores_addons(node),
-            evicts: self.may_evict(cluster, node, now_ms),
-            unsafe_to_drain: is_held_back(cycle.is_none()),
-            skipped: upgrade.is_some_and(|upgrade| own.skipped_in == upgrade.number),
-            needs: upgrade.map(|upgrade| node.needs(upgrade, version)).unwrap_or_default(),
-            upgraded: upgrade.is_some_and(|upgrade| node.has_done(upgrade, JobKind::UpdateKubelet)),
+            health: if node.is_control_plane() && is_held_back(false) && !node.has_failed_restart() {
+                Health::BlocksAll
+            // A node that is already drained has no Pods to evict, and may be where DNS ran.
+            } else if is_held_back(own.cycle.is_none()) {
+                Health::BlocksDrain
+            } else {
+                Health::Healthy
+            },
+            exemption: match (self.may_repair(cluster, node, now_ms), cluster.ignores_addons(node)) {
+                (true, _) => Exemption::All,
+                (false, true) => Exemption::Addons,
+                (false, false) => Exemption::None,
+            },
+            activity: match (&own.failure, node.maintenance_job()) {
+                (Some(_), _) => Activity::Failed,
+                (None, Some(job)) => Activity::Running(job.kind),
+                (None, None) => Activity::Idle,
+            },
+            needs,
+            result: match rollout {
+                Some(rollout) if node.has_done(rollout, JobKind::UpdateKubelet) => UpdateResult::Updated,
+                Some(rollout) if node.is_left_behind(rollout) => UpdateResult::LeftBehind,
+                Some(_) | None => UpdateResult::None,
+            },
             needs_key_check: cluster.needs_key_check(node, now_ms),
-            request: own.request.as_ref().map(|request| Request { purpose: request.purpose, now: request.now }),
-            wants_reboot: node.wants_reboot(pool.map(|at| &cluster.spec.pools[at]), now_ms),
-            cycle: cycle.map(|cycle| (cycle.purpose, cycle.step)),
-            urgent: cycle.is_some_and(|cycle| cycle.now),
-            awaits_probe: cycle.is_some_and(Cycle::awaits_probe),
-            slow: cycle.is_some_and(|cycle| cycle.is_slow(now_ms)),
-            drained_long_ago: cycle.is_some_and(|cycle| cycle.step == Step::Drained && cycle.step_ms < trusted_from_ms),
-            others_answer: control_plane && cycle.is_some_and(do_others_answer),
-            sync_due: cycle.is_some_and(is_sync_due),
-            is_back: cycle.is_some_and(is_back),
-            job: node.maintenance_job().map(|job| job.kind),
-            failed: own.failure.is_some(),
+            request: cluster.request_of(node, now_ms),
+            cycle: self.cycle_view(cluster, node, now_ms),
+            task: self.task(cluster, node, now_ms),
             recovery: self.recovery(cluster, node, now_ms),
             leaving: self.leaving(cluster, node, now_ms),
         }

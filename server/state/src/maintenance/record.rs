@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use strum::Display;
 
 use crate::record::JobKind;
-use crate::{NodeId, NodeName, PauseReason, message::Message};
+use crate::{NodeId, NodeName, PauseReason, disruption::Override, message::Message};
 
 /// The maintenance state of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,11 +127,28 @@ impl ClusterMaintenance {
         self.running().and_then(|upgrade| upgrade.stages.last()).map_or(0, |entry| entry.at_ms)
     }
 
+    /// Returns where the running rollout is, if one is running.
+    pub fn position(&self) -> Option<Position> {
+        Some(Position { run: self.running()?.run, stage: self.stage()?, since_ms: self.stage_ms() })
+    }
+
     /// Checks whether the control-plane nodes are being updated. No control-plane node joins during
     /// that time.
     pub fn changes_control_planes(&self) -> bool {
         !self.paused && matches!(self.stage(), Some(Stage::Etcd | Stage::ControlPlanes))
     }
+}
+
+/// The point that a rollout has reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Position {
+    /// The [`Rollout::run`].
+    pub run: u64,
+    /// The stage.
+    pub stage: Stage,
+    /// When the stage was entered. A run can return to a stage.
+    pub since_ms: u64,
 }
 
 /// The options of a rollout.
@@ -164,8 +181,8 @@ impl RolloutOptions {
     }
 }
 
-/// A configuration change or Kubernetes upgrade of a running cluster. It makes one *pass* over the
-/// nodes for each configuration generation, and then one for each Kubernetes version.
+/// A configuration change or Kubernetes upgrade of a running cluster. It makes one *run* through its
+/// passes for each configuration generation, and then one for each Kubernetes version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rollout {
@@ -184,8 +201,7 @@ pub struct Rollout {
     pub at: usize,
     /// The ID of this rollout: the sequence number of its first event.
     pub number: u64,
-    /// The ID of the rollout's current pass over the nodes. It is the sequence number of that
-    /// pass's first event.
+    /// The ID of the rollout's current run. It is the sequence number of that run's first event.
     pub run: u64,
     /// The stages that have begun, oldest first.
     pub stages: Vec<StageEntry>,
@@ -232,10 +248,14 @@ impl Rollout {
         self.releases.get(self.at).filter(|_| self.generations.is_empty())
     }
 
-    /// Returns the Kubernetes version that the cluster will run after the rollout's current pass
-    /// over the nodes.
+    /// Returns the Kubernetes version that the cluster will run after the rollout's current run.
     pub fn version(&self) -> &str {
         self.release().map_or(&self.from, |release| &release.version)
+    }
+
+    /// Returns the rollout's overrides of the disruption policy.
+    pub const fn overrides(&self) -> &'static [Override] {
+        if self.options.ignores_window { &[Override::Requested] } else { &[] }
     }
 
     /// Returns the Kubernetes version that the cluster runs after the rollout.
@@ -299,8 +319,12 @@ pub struct NodeMaintenance {
     /// The upgrade jobs that have succeeded on this machine. Valid only for the Kubernetes version
     /// rollout whose ID is in `run`.
     pub done: Vec<JobKind>,
-    /// The [`Rollout::number`] of the upgrade from which a user has excluded the machine.
+    /// The [`Rollout::number`] of the rollout that continued without the machine, because a user skipped
+    /// it or its pool tolerated its failure.
     pub skipped_in: u64,
+    /// The failure for which the rollout `skipped_in` left the machine behind. `None` if a user skipped it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub tolerated_failure: Option<Message>,
     /// The version that the kubelet was last upgraded to. Empty if it was never upgraded.
     pub upgraded_to: String,
     /// The machine's last completed maintenance operation. Its `sync_ms` is the end time.
@@ -455,6 +479,11 @@ impl Cycle {
         if self.step == Step::Verifying {
             self.enter(Step::Uncordoning, now_ms);
         }
+    }
+
+    /// Checks whether the cycle will finish without user action.
+    pub fn is_active(&self) -> bool {
+        self.step != Step::Held
     }
 
     /// Checks whether the maintenance work is done, and the node only needs to be uncordoned or to

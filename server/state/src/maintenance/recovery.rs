@@ -7,6 +7,7 @@ use super::{
 };
 use crate::{
     State,
+    disruption::{Override, control_planes::why_unable},
     message::{Message, msg},
     record::{Cluster, JobKind, Node},
 };
@@ -59,22 +60,47 @@ impl State {
         (!is_safe).then(msg::reboot_needs_quorum)
     }
 
-    /// Returns the repair or reboot that `node` needs, and whether it must wait.
-    pub(super) fn recovery(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<(Recovery, bool)> {
+    /// Returns the request to reboot `node` without a drain, for as long as the API is down.
+    pub(super) fn undrained_reboot_request<'a>(
+        &self,
+        cluster: &Cluster,
+        node: &'a Node,
+    ) -> Option<&'a MaintenanceRequest> {
         let own = &node.maintenance;
-        let is_hindered = |kind| self.blocker(node, kind, true).is_some();
-        let request =
-            own.request.as_ref().filter(|it| it.skips_drain && own.cycle.as_ref().is_none_or(Cycle::yields_to_reboot));
-        if let Some(request) = request.filter(|_| self.is_api_down(cluster, node)) {
-            let must_wait = is_hindered(JobKind::Reboot) || self.why_etcd_must_run(cluster, node, request).is_some();
-            return Some((Recovery::Reboot, must_wait));
-        }
-        let rollout = cluster.maintenance.running().filter(|rollout| rollout.options.overwrite_drift)?;
-        // For a few seconds after a restart, reports still show its downtime.
-        let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS
-            || self.control_planes(&cluster.id).any(|it| it.has_done(rollout, JobKind::RepairControlPlane));
-        let is_due = node.may_need_repair(cluster) && !node.has_done(rollout, JobKind::RepairControlPlane);
-        is_due.then(|| (Recovery::Repair, !is_settled || is_hindered(JobKind::RepairControlPlane)))
+        let request = own.request.as_ref().filter(|it| it.skips_drain)?;
+        (own.cycle.as_ref().is_none_or(Cycle::yields_to_reboot) && self.is_api_down(cluster, node)).then_some(request)
+    }
+
+    /// Returns the repair or reboot that `node` needs.
+    pub(super) fn recovery(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Recovery> {
+        let (job, overrides, must_wait) = if let Some(request) = self.undrained_reboot_request(cluster, node) {
+            (JobKind::Reboot, request.repair_overrides(), self.why_etcd_must_run(cluster, node, request).is_some())
+        } else {
+            let rollout = cluster.maintenance.running().filter(|_| cluster.is_repair_due(node))?;
+            // For a few seconds after a restart, reports still show its downtime.
+            let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS
+                || self.control_planes(&cluster.id).any(|it| it.has_done(rollout, JobKind::RepairControlPlane));
+            (JobKind::RepairControlPlane, &[Override::Repair][..], !is_settled)
+        };
+        Some(Recovery { job, overrides, must_wait: must_wait || why_unable(node, job).is_some() })
+    }
+}
+
+impl Cluster {
+    /// Checks whether the running rollout discards local changes, and has yet to repair `node`.
+    pub(super) fn is_repair_due(&self, node: &Node) -> bool {
+        self.maintenance.running().is_some_and(|rollout| {
+            rollout.options.overwrite_drift
+                && node.may_need_repair(self)
+                && !node.has_done(rollout, JobKind::RepairControlPlane)
+        })
+    }
+}
+
+impl MaintenanceRequest {
+    /// Returns the overrides of the disruption policy for a reboot without a drain.
+    pub(super) const fn repair_overrides(&self) -> &'static [Override] {
+        if self.now { &[Override::Repair, Override::Now] } else { &[Override::Repair] }
     }
 }
 

@@ -1,205 +1,285 @@
 //! The planner's input and output types. Machines are identified by their index in
-//! [`View::machines`], and pools by their index in [`View::budgets`].
+//! [`View::machines`], and pools by their index in [`View::pools`].
 
-use super::record::{Purpose, Stage, Step};
-use crate::record::JobKind;
+use muster_cluster::JobKinds;
+
+use super::{
+    passes::Pass,
+    record::{Purpose, Stage, Step},
+};
+use crate::{
+    command::RemovalStep,
+    disruption::{Availability, Override, PoolUsage, Rule},
+    record::{JobKind, Role},
+};
 
 /// The maintenance planner's input: a summary of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct View {
-    /// The stage of the running upgrade, if any.
-    pub stage: Option<Stage>,
-    /// Whether a configuration change, rather than a Kubernetes version, is being rolled out.
-    pub configures: bool,
-    /// Whether the new configuration was written to kubeadm's ConfigMaps successfully. `None` until
-    /// the write has succeeded or failed.
-    pub publication: Option<bool>,
-    /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
-    /// control planes yet.
-    pub awaits_virtual_ip: bool,
-    /// Whether a node runs a later configuration than the records know, which stops the rollout.
-    pub has_node_ahead: bool,
-    /// Whether a user or Muster has paused the cluster's maintenance.
-    pub paused: bool,
-    /// Whether the current time is within one of the cluster's maintenance windows.
-    pub is_window_open: bool,
-    /// Whether etcd is compatible with the Kubernetes version being rolled out.
-    pub etcd: Etcd,
-    /// Whether the upgrade's `old_members` list already includes every etcd member that needs an
-    /// intermediate etcd version.
-    pub has_etcd_step: bool,
-    /// Whether an etcd member has joined or was upgraded since etcd was last inspected.
-    pub etcd_has_changed: bool,
-    /// Whether the etcd snapshot that precedes the rollout of the current Kubernetes version has
-    /// been taken, or none is required.
-    pub has_snapshot: bool,
-    /// Whether all API servers report the new version, and the cluster's settings have been
-    /// reconciled since the last API server was upgraded.
-    pub settings_kept: bool,
+    /// The running rollout, if any.
+    pub rollout: Option<RolloutView>,
+    /// The rules of the disruption policy that do not hold for the whole cluster.
+    pub violations: Vec<Rule>,
     /// Whether the leader has recently listed which Nodes are unavailable.
-    pub knows_who_is_down: bool,
+    pub has_fresh_sync: bool,
     /// Whether the controller manager and the scheduler have renewed their Leases since the last
     /// control plane restart. `false` while a restart is in progress.
     pub leases_renewed: bool,
     /// Whether the leader has recently seen that kube-proxy and CoreDNS have rolled out.
     pub addons_ready: bool,
-    /// The number of machines that may be unavailable in each pool.
-    pub budgets: Vec<u32>,
+    /// The cluster's pools.
+    pub pools: Vec<PoolView>,
     /// The cluster's machines.
     pub machines: Vec<Machine>,
+}
+
+/// The planner's summary of one pool.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PoolView {
+    /// The pool's budget and its use.
+    pub usage: PoolUsage,
+    /// The number of workers that the rollout may still leave behind.
+    pub tolerance: u32,
+}
+
+/// The planner's summary of the running rollout.
+#[derive(Clone, Debug)]
+pub struct RolloutView {
+    /// The passes for the current Kubernetes version or configuration generation.
+    pub passes: &'static [(Stage, Pass)],
+    /// The current stage.
+    pub stage: Stage,
+    /// The rollout's overrides of the disruption policy.
+    pub overrides: &'static [Override],
+    /// What stops the rollout until a user intervenes, if anything.
+    pub halt: Option<Wait>,
+    /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
+    /// control planes yet.
+    pub awaits_virtual_ip: bool,
+    /// Whether etcd is compatible with the Kubernetes version being rolled out.
+    pub etcd: Etcd,
+    /// Whether the etcd snapshot that precedes the control planes' update has been taken, or none is
+    /// required.
+    pub has_snapshot: bool,
+    /// Whether all API servers report the new version, and the cluster's settings have been
+    /// reconciled since the last API server was upgraded.
+    pub settings_kept: bool,
+    /// Whether the new configuration was written to kubeadm's ConfigMaps successfully. `None` until
+    /// the write has succeeded or failed.
+    pub publication: Option<bool>,
 }
 
 /// Whether etcd is compatible with the Kubernetes version being rolled out.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Etcd {
-    /// The members have not been queried yet, or one of them is unhealthy.
+    /// The members have not been queried since one of them joined or was upgraded.
     #[default]
     Unknown,
+    /// A member is unhealthy.
+    Unhealthy,
     /// An etcd member is older than 3.5, which is too old for Muster to upgrade.
     TooOld,
-    /// A member needs the job `upgrade-etcd` first.
+    /// A member needs the job `upgrade-etcd` first, and the rollout has not listed it for that yet.
     Old,
+    /// Members need the job `upgrade-etcd` first, and the rollout has listed them all.
+    OldAndListed,
     /// All members are reachable voters with a recent enough version.
     Fit,
 }
 
 /// The planner's summary of one machine.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Machine {
-    /// The index of the machine's pool in [`View::budgets`].
+    /// The index of the machine's pool in [`View::pools`].
     pub pool: usize,
-    /// Whether the machine is a control-plane node.
-    pub control_plane: bool,
-    /// Whether the machine is upgraded by rebooting into a new image.
-    pub diskless: bool,
-    /// Whether the machine is joining the cluster.
-    pub joining: bool,
-    /// Whether the machine's agent can be given a job.
-    pub able: bool,
-    /// Whether the machine is unavailable for a reason other than its own maintenance.
-    pub down: bool,
-    /// Whether this control-plane node must wait because another one is down, is joining or holds a
-    /// cluster lock.
-    pub hindered: bool,
-    /// Whether an unhealthy cluster condition blocks upgrading this node's control plane
-    /// components.
-    pub degraded: bool,
-    /// Whether an unhealthy cluster condition blocks draining the machine.
-    pub unsafe_to_drain: bool,
-    /// Whether the machine's maintenance might fix an unhealthy control plane. If so, it starts
-    /// without waiting for the controller manager, the scheduler or the add-ons to become healthy.
-    pub may_repair: bool,
-    /// Whether the machine's maintenance may start while kube-proxy or CoreDNS is not ready,
-    /// because the machine is already drained or runs that add-on's failing Pod.
-    pub ignores_addons: bool,
-    /// Whether the machine is being drained, and its Pods may be evicted now.
-    pub evicts: bool,
-    /// Whether a user has excluded the machine from the upgrade. If so, it does not count towards
-    /// its pool's limit of unavailable nodes.
-    pub skipped: bool,
-    /// The jobs that the machine still needs to reach the Kubernetes version being rolled out.
-    pub needs: Needs,
-    /// Whether the machine's kubelet was upgraded to the Kubernetes version being rolled out.
-    pub upgraded: bool,
+    /// The machine's role.
+    pub role: Role,
+    /// Whether the machine can be given a job.
+    pub agent: Agent,
+    /// How the machine counts against its pool's budget.
+    pub availability: Availability,
+    /// The rules about the other control planes that do not hold for this one.
+    pub violations: Vec<Rule>,
+    /// What the cluster's conditions allow on this machine.
+    pub health: Health,
+    /// The part of the cluster gate that does not apply to this machine.
+    pub exemption: Exemption,
+    /// The state of the machine's maintenance job.
+    pub activity: Activity,
+    /// The jobs that the machine still needs in the rollout's current run.
+    pub needs: JobKinds,
+    /// The machine's result in the rollout's current run.
+    pub result: UpdateResult,
     /// Whether the leader must check the change of this control plane's encryption keys before its
     /// update.
     pub needs_key_check: bool,
-    /// The drain or reboot that a user has requested, if any.
+    /// The drain, reboot or removal that has not begun yet, if any.
     pub request: Option<Request>,
-    /// Whether the machine needs a reboot and its pool allows automatic reboots.
-    pub wants_reboot: bool,
-    /// The purpose and step of the machine's maintenance operation, if one is in progress.
-    pub cycle: Option<(Purpose, Step)>,
-    /// Whether the machine's maintenance continues even if another machine has failed.
-    pub urgent: bool,
-    /// Whether the machine's update waits for the result of a probe Pod.
-    pub awaits_probe: bool,
-    /// Whether the machine's drain is taking unusually long.
-    pub slow: bool,
-    /// Whether the machine was drained so long ago that it may have Pods again.
-    pub drained_long_ago: bool,
-    /// Whether all other etcd members have responded since this control-plane node was drained.
-    pub others_answer: bool,
-    /// Whether the machine must be included in the leader's next pass of draining and uncordoning
-    /// Nodes.
-    pub sync_due: bool,
-    /// Whether the machine is healthy again after its reboot.
-    pub is_back: bool,
-    /// The machine's open upgrade or reboot job, if any.
-    pub job: Option<JobKind>,
-    /// Whether the machine's last maintenance job failed.
-    pub failed: bool,
-    /// The work that may bring this control plane back, and whether it must wait.
-    pub recovery: Option<(Recovery, bool)>,
+    /// The machine's maintenance cycle, if one is in progress.
+    pub cycle: Option<CycleView>,
+    /// The job that the machine needs outside the rollout, if any.
+    pub task: Option<Task>,
+    /// The work that may bring this control plane back, if it is down.
+    pub recovery: Option<Recovery>,
     /// The state of the machine's removal, if a user has requested one.
     pub leaving: Option<Leaving>,
 }
 
-/// Work on a control plane that is down.
+/// Whether a machine can be given a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recovery {
-    /// The job `repair-control-plane`.
-    Repair,
-    /// A reboot without a drain, which a user has requested while the API is down.
-    Reboot,
+pub enum Agent {
+    /// The machine has joined, and its agent is connected and supports maintenance.
+    Ready,
+    /// The machine is joining the cluster.
+    Joining,
+    /// The machine is disconnected, locked or has not joined, or its agent is too old.
+    Unable,
+}
+
+/// What a cluster's conditions allow on one machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// No condition blocks maintenance.
+    Healthy,
+    /// A condition blocks a drain.
+    BlocksDrain,
+    /// A condition blocks a drain, and also the update of this control plane's components.
+    BlocksAll,
+}
+
+/// The part of the cluster gate that does not apply to a machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exemption {
+    /// The whole gate applies.
+    None,
+    /// kube-proxy and CoreDNS need not be ready, because the machine is already drained or runs their
+    /// failing Pod.
+    Addons,
+    /// Nothing needs to be healthy, because the machine's maintenance might fix an unhealthy control plane.
+    All,
+}
+
+/// The state of a machine's maintenance job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// The machine has no maintenance job.
+    Idle,
+    /// The machine has an open job of this kind.
+    Running(JobKind),
+    /// The machine's last job or drain has failed.
+    Failed,
+}
+
+/// A machine's result in the rollout's current run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpdateResult {
+    /// The machine's kubelet has not been updated.
+    None,
+    /// The machine's kubelet has been updated.
+    Updated,
+    /// The update failed, and the rollout continues without the machine.
+    LeftBehind,
+}
+
+/// The planner's summary of a maintenance cycle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CycleView {
+    /// The reason for the cycle.
+    pub purpose: Purpose,
+    /// The job that follows the drain, if any.
+    pub job: Option<JobKind>,
+    /// The current step.
+    pub step: Step,
+    /// What the step has reached.
+    pub progress: Progress,
+    /// Whether the cycle continues even if another machine has failed or the cluster gate is closed.
+    pub is_urgent: bool,
+}
+
+/// What the current step of a maintenance cycle has reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    /// The step is in progress, or is suspended if it is a drain.
+    Pending,
+    /// Pods are being evicted.
+    Evicting,
+    /// Pods are being evicted, and that is taking unusually long.
+    Slow,
+    /// The update waits for the result of a probe Pod.
+    AwaitsProbe,
+    /// The machine was drained so long ago that it may have Pods again.
+    Stale,
+    /// The other etcd members have not all responded since this control plane was drained.
+    AwaitsEtcd,
+    /// The job may start, or the machine is healthy again after its reboot.
+    Ready,
+}
+
+/// A job that a machine needs outside the rollout.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Task {
+    /// The pass that the job belongs to.
+    pub pass: Pass,
+    /// The job's overrides of the disruption policy.
+    pub overrides: Vec<Override>,
+    /// The time by which the job is needed, in Unix milliseconds. Earlier tasks start first.
+    pub deadline_ms: u64,
+}
+
+/// Work on a control plane that is down: the job `repair-control-plane`, or a reboot without a drain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Recovery {
+    /// The job.
+    pub job: JobKind,
+    /// The job's overrides of the disruption policy.
+    pub overrides: &'static [Override],
+    /// Whether the job must wait for etcd's quorum, or for the reports after a restart.
+    pub must_wait: bool,
 }
 
 /// The planner's summary of a machine's removal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Leaving {
     /// The machine may be drained, and then be given the first job of its removal.
     Allowed,
     /// The removal cannot continue now.
     Waiting,
-    /// A later step of the removal is due. No budget or health gate applies to it, because the
-    /// machine is already down.
-    Due,
+    /// The control plane has lost its etcd member, or the reset has failed before, so the reset is due.
+    ResetDue,
+    /// This step is due. No budget or health gate applies to it, because the machine is already down.
+    Due(RemovalStep),
 }
 
-/// The planner's summary of a user's request to drain or reboot a machine.
+/// The planner's summary of a drain, reboot or removal that has not begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Whether a drain or a reboot is requested.
+    /// What is requested.
     pub purpose: Purpose,
-    /// Whether to start regardless of pauses, failures, budgets and the cluster's health.
-    pub now: bool,
-}
-
-/// The jobs that a machine still needs to be upgraded to one Kubernetes version.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Needs {
-    /// Whether the job `prepare-update` is needed.
-    pub fetch: bool,
-    /// Whether the job `upgrade-etcd` is needed.
-    pub etcd: bool,
-    /// Whether the job `update-control-plane` is needed.
-    pub control_plane: bool,
-    /// Whether the job `update-kubeconfigs` is needed.
-    pub kubeconfigs: bool,
-    /// Whether the job `update-kubelet` is needed, or a reboot for a diskless machine.
-    pub kubelet: bool,
+    /// The overrides of the disruption policy. Empty for a reboot that the machine reports as required.
+    pub overrides: &'static [Override],
 }
 
 /// An action that the planner has decided to take now.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Move {
-    /// The upgrade enters this stage.
-    Enter(Stage),
-    /// All machines run the Kubernetes version being rolled out, so the upgrade moves to its next
-    /// version or ends.
-    EndVersion,
+    /// The rollout enters this stage.
+    EnterStage(Stage),
+    /// All passes have ended, so the rollout moves to its next generation or version, or ends.
+    EndRun,
     /// The machine is given a job.
-    Open(usize, JobKind),
-    /// The machine's maintenance starts with a drain.
-    Begin(usize, Purpose),
-    /// The machine is drained again before its upgrade or reboot, because it may have new Pods.
+    StartJob(usize, JobKind),
+    /// The machine's maintenance cycle starts with a drain.
+    StartCycle(usize, Purpose),
+    /// The machine is drained again before its job, because it may have new Pods.
     DrainAgain(usize),
     /// The control plane reboots without a drain.
     RebootUndrained(usize),
     /// The machine is back from its reboot.
     Return(usize),
-    /// The machine's removal takes its next step.
-    Remove(usize),
+    /// The rollout continues without this failed worker.
+    LeaveBehind(usize),
+    /// The machine's removal takes this step.
+    Remove(usize, RemovalStep),
 }
 
 /// A reason why maintenance is waiting.
@@ -214,6 +294,10 @@ pub enum Wait {
     EtcdTooOld,
     /// A node runs a later configuration than the records know.
     NodeAhead,
+    /// The machine was left behind, and its kubelet is too old for the next Kubernetes version.
+    VersionSkew(usize),
+    /// The machines that were left behind use up the pool's budget.
+    LeftBehind(usize),
     /// A user or Muster has paused the cluster's maintenance.
     Paused,
     /// The current time is outside the cluster's maintenance windows.
@@ -223,7 +307,7 @@ pub enum Wait {
     /// The machine's agent cannot run an upgrade or reboot job now.
     Unable(usize),
     /// The control-plane node cannot be stopped while another one is down or busy.
-    Hindered(usize),
+    ControlPlanes(usize),
     /// The control plane's repair or reboot waits for another control plane, or for etcd's quorum.
     Recovery(usize),
     /// An unhealthy cluster condition blocks the machine's maintenance.
@@ -275,7 +359,7 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// The reasons for waiting, without duplicates, most important first.
     pub waits: Vec<Wait>,
-    /// Whether the leader must run a node sync: one pass of draining and uncordoning Nodes.
+    /// Whether the leader must run a node sync.
     pub sync: bool,
     /// Whether the leader must inspect the cluster and its etcd.
     pub inspection: bool,
@@ -284,21 +368,54 @@ pub struct Plan {
 }
 
 impl Machine {
-    /// Checks whether the machine is in maintenance that will finish without user action.
+    /// Creates the summary of a healthy machine that needs no maintenance.
+    pub fn new(pool: usize, role: Role) -> Self {
+        Self {
+            pool,
+            role,
+            agent: Agent::Ready,
+            availability: Availability::Available,
+            violations: Vec::new(),
+            health: Health::Healthy,
+            exemption: Exemption::None,
+            activity: Activity::Idle,
+            needs: JobKinds::default(),
+            result: UpdateResult::None,
+            needs_key_check: false,
+            request: None,
+            cycle: None,
+            task: None,
+            recovery: None,
+            leaving: None,
+        }
+    }
+
+    /// Checks whether the machine is a control-plane node.
+    pub fn is_control_plane(&self) -> bool {
+        self.role == Role::ControlPlane
+    }
+
+    /// Returns the current step of the machine's maintenance cycle, if it has one.
+    pub fn step(&self) -> Option<Step> {
+        self.cycle.map(|cycle| cycle.step)
+    }
+
+    /// Checks whether the machine is in a cycle that will finish without user action.
     pub fn is_in_cycle(&self) -> bool {
-        self.cycle.is_some_and(|(_, step)| step != Step::Held)
+        self.step().is_some_and(|step| step != Step::Held)
     }
 
-    /// Checks whether the machine counts against its pool's budget of unavailable machines.
-    pub fn counts_as_down(&self) -> bool {
-        self.is_in_cycle() || ((self.down || self.cycle.is_some()) && !self.skipped)
+    /// Checks whether the machine's job has begun, and the machine is not yet known to be healthy again.
+    pub fn is_at_work(&self) -> bool {
+        matches!(self.step(), Some(Step::Working | Step::Returning))
     }
 
-    pub(super) fn is_at_work(&self) -> bool {
-        matches!(self.cycle, Some((_, Step::Working | Step::Returning)))
+    /// Checks whether the machine is in a cycle of the rollout.
+    pub fn is_updating(&self) -> bool {
+        self.cycle.is_some_and(|cycle| cycle.purpose == Purpose::Update)
     }
 
-    pub(super) fn is_in_upgrade(&self) -> bool {
-        matches!(self.cycle, Some((Purpose::Update, _)))
+    pub(super) fn has(&self, progress: Progress) -> bool {
+        self.cycle.is_some_and(|cycle| cycle.progress == progress)
     }
 }

@@ -13,8 +13,8 @@ use muster_cluster::{
 
 use crate::{
     NodeId, State,
+    disruption::control_planes::why_unable,
     etcd::{addresses, check_removal, quorum},
-    jobs::control_plane_lock::why_unable,
     message::{Message, msg},
     record::{Cluster, JobKind, Node, Removal, WatchedMember},
 };
@@ -62,7 +62,7 @@ impl State {
 
     /// Returns the node's etcd member, or `None` if it is known to have none. Fails if etcd does not
     /// answer.
-    pub(super) fn own_member<'a>(
+    pub(crate) fn own_member<'a>(
         &'a self,
         cluster: &'a Cluster,
         node: &Node,

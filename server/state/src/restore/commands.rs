@@ -9,8 +9,8 @@ use super::RestoreProgress;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     command::{ApproveNode, RetryNode},
+    disruption::control_planes::why_unable,
     etcd::addresses,
-    jobs::control_plane_lock::why_unable,
     limits,
     message::{Message, msg},
     nodes::commands::remove,

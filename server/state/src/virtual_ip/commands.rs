@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Refusal, State,
-    jobs::control_plane_lock::why_unable,
+    disruption::control_planes::why_unable,
     limits,
     message::msg,
     record::{Job, JobInput, JobKind},
@@ -47,7 +47,7 @@ impl CheckVirtualIp {
             if let Some(node) = state.nodes.get_mut(id) {
                 node.jobs.retain(|job| job.kind != JobKind::CheckVirtualIp);
             }
-            state.add_job(id, JobKind::CheckVirtualIp, |job| Job { input: input.clone(), ..job });
+            state.add_job(state.permit(id, JobKind::CheckVirtualIp, &[])?, |job| Job { input: input.clone(), ..job });
         }
         Ok((first, state.last_job))
     }

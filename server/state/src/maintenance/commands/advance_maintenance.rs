@@ -1,11 +1,10 @@
-use std::collections::BTreeSet;
+mod start_job;
 
 use muster_cluster::{
-    job::{JobArgument, UndrainedReboot},
+    job::JobArgument,
     maintenance::{
         drain::{Drain, DrainedNode},
         gates::NodeCheck,
-        upgrade::Target,
     },
     release::{EtcdStep, EtcdVerdict, VersionNumbers},
 };
@@ -13,21 +12,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
-    command::Publication,
+    command::{Publication, RemovalStep},
+    disruption::Disruption,
     limits,
-    maintenance::{
-        Move,
-        probe::Probe,
-        record::{Cycle, Purpose, Stage, StageEntry, Step},
-    },
+    maintenance::record::{Cycle, Position, Purpose, Stage, StageEntry, Step},
     message::{Message, ToMessage, msg},
-    record::{Cluster, Job, JobInput, JobKind, Node, Origin},
+    record::{Cluster, JobKind, Node},
     state::Context,
 };
 
-/// The maximum number of planned maintenance actions that one command applies, so that it does not
-/// delay other commands. The next command applies the rest.
-const MOVES_MAX: usize = 500;
 /// The maximum length of an upgrade's history of stages. It allows every stage to be entered twice
 /// for each Kubernetes version.
 const STAGES_KEPT: usize = 48;
@@ -35,61 +28,148 @@ const STAGES_KEPT: usize = 48;
 /// control-plane nodes.
 const ETCD_INSPECTION_AGE_MAX_MS: u64 = 60_000;
 
-/// Runs the maintenance planner for a cluster and applies the planned actions, if any.
+/// Applies one move that the leader has planned for a cluster's maintenance.
+///
+/// The command chooses nothing. It is rejected unless the node belongs to the cluster, the rollout is
+/// still at `position`, the move's preconditions hold, and the disruption policy allows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceMaintenance {
     /// The cluster.
     pub cluster: ClusterId,
+    /// The position of the running rollout when the move was planned. `None` if none was running.
+    pub position: Option<Position>,
+    /// The move.
+    pub next: MaintenanceMove,
+}
+
+/// A change that advances a cluster's maintenance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub enum MaintenanceMove {
+    /// The rollout enters this stage.
+    EnterStage(Stage),
+    /// The rollout moves to its next generation or version, or ends.
+    EndRun,
+    /// A node is given a job.
+    StartJob {
+        /// The node.
+        node: NodeId,
+        /// The kind of job.
+        kind: JobKind,
+        /// The job's input.
+        argument: JobArgument,
+    },
+    /// A node's maintenance cycle starts with a drain.
+    StartCycle {
+        /// The node.
+        node: NodeId,
+        /// The reason for the cycle.
+        purpose: Purpose,
+    },
+    /// The drained node is drained again.
+    DrainAgain(NodeId),
+    /// The node is back from its reboot.
+    Return(NodeId),
+    /// The rollout continues without this failed worker.
+    LeaveBehind(NodeId),
+    /// The node takes over the unfinished cycle of a removed node that had its name.
+    InheritCycle(NodeId),
+    /// A node's removal takes a step.
+    Remove {
+        /// The node.
+        node: NodeId,
+        /// The step.
+        step: RemovalStep,
+    },
+}
+
+impl MaintenanceMove {
+    /// Returns the node that the move concerns, if any.
+    pub const fn node(&self) -> Option<&NodeId> {
+        match self {
+            Self::EnterStage(_) | Self::EndRun => None,
+            Self::StartJob { node, .. } | Self::StartCycle { node, .. } | Self::Remove { node, .. } => Some(node),
+            Self::DrainAgain(node) | Self::Return(node) | Self::LeaveBehind(node) | Self::InheritCycle(node) => {
+                Some(node)
+            }
+        }
+    }
+}
+
+/// Rejects a move whose precondition does not hold.
+pub(crate) fn require(precondition: bool) -> Result<(), Refusal> {
+    if precondition { Ok(()) } else { Err(Refusal::FactsChanged { what: msg::planned_move_preconditions() }) }
 }
 
 impl AdvanceMaintenance {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let id = &self.cluster;
-        transfer_orphaned_cycles(state, id);
-        let Some(outlook) = state.plan_maintenance(state.cluster(id)?, context.now_ms) else { return Ok(()) };
-        let (nodes, plan): (Vec<NodeId>, _) =
-            (outlook.nodes.iter().map(|node| node.id.clone()).collect(), outlook.plan);
-        for next in plan.moves.iter().take(MOVES_MAX) {
-            match *next {
-                Move::Enter(stage) => enter_stage(state, id, stage),
-                Move::EndVersion => end_version(state, id),
-                Move::Open(at, kind) if kind.removes_node() => state.open_removal_job(&nodes[at], kind),
-                Move::Remove(at) => state.advance_removal(id, &nodes[at], context),
-                Move::Open(at, kind) => open_job(state, id, &nodes[at], kind),
-                Move::Begin(at, purpose) => begin_cycle(state, id, &nodes[at], purpose),
-                Move::DrainAgain(at) => {
-                    let cycle = state.nodes.get_mut(&nodes[at]).and_then(|node| node.maintenance.cycle.as_mut());
-                    cycle.into_iter().for_each(|cycle| cycle.enter(Step::Draining, context.now_ms));
-                    state.refresh_node(&nodes[at]);
-                }
-                Move::RebootUndrained(at) => reboot_undrained(state, &nodes[at]),
-                Move::Return(at) => {
-                    state.note_return(&nodes[at]);
-                    state.refresh_node(&nodes[at]);
-                    state.refresh_if_exclusive(JobKind::Reboot, &nodes[at]);
-                }
+        let (id, cluster) = (&self.cluster, state.cluster(&self.cluster)?);
+        if let Some(node) = self.next.node() {
+            require(state.node(node)?.placement().is_some_and(|place| place.cluster == *id))?;
+        }
+        require(cluster.maintenance.position() == self.position)?;
+        match self.next {
+            MaintenanceMove::EnterStage(stage) => {
+                require(self.position.is_some_and(|it| it.stage != stage))?;
+                enter_stage(state, id, stage);
             }
+            MaintenanceMove::EndRun => {
+                require(self.position.is_some() && state.are_control_planes_updated(cluster))?;
+                end_run(state, id);
+            }
+            MaintenanceMove::StartJob { node, kind, argument } => start_job::apply(state, id, &node, kind, argument)?,
+            MaintenanceMove::StartCycle { node, purpose } => start_cycle(state, id, &node, purpose)?,
+            MaintenanceMove::DrainAgain(node) => {
+                let cycle = state.nodes.get_mut(&node).and_then(|node| node.maintenance.cycle.as_mut());
+                let cycle = cycle.filter(|cycle| cycle.step == Step::Drained);
+                require(cycle.map(|cycle| cycle.enter(Step::Draining, context.now_ms)).is_some())?;
+                state.refresh_node(&node);
+            }
+            MaintenanceMove::Return(node) => {
+                require(state.is_back(cluster, state.node(&node)?, context.now_ms))?;
+                state.note_return(&node);
+                state.refresh_node(&node);
+                state.refresh_if_exclusive(JobKind::Reboot, &node);
+            }
+            MaintenanceMove::LeaveBehind(node) => leave_behind(state, id, &node)?,
+            MaintenanceMove::InheritCycle(node) => inherit_cycle(state, id, &node)?,
+            MaintenanceMove::Remove { node, step } => state.advance_removal(id, &node, step, context)?,
         }
-        if !plan.moves.is_empty() {
-            state.record_maintenance_progress(id);
-        }
+        state.record_maintenance_progress(id);
         Ok(())
     }
 }
 
-fn transfer_orphaned_cycles(state: &mut State, id: &ClusterId) {
-    let Some(cluster) = state.clusters.get_mut(id) else { return };
-    cluster.maintenance.left_cycles.retain(|name, cycle| {
-        let Some(node) = state.index.by_name(id, name).and_then(|node| state.nodes.get_mut(node)) else { return true };
-        // Unless the node is returning from its reboot, only the uncordon remains to be done.
-        if !(node.upgrades_by_reboot() && cycle.is_at_work() && cycle.boot_id.is_some()) {
-            cycle.leave(state.now_ms);
-        }
-        node.maintenance.cycle.get_or_insert_with(|| cycle.clone());
-        state.changes.extend([Change::Node(node.id.clone()), Change::Cluster(id.clone())]);
-        false
-    });
+fn inherit_cycle(state: &mut State, cluster: &ClusterId, id: &NodeId) -> Result<(), Refusal> {
+    let (Some(cluster), Some(node)) = (state.clusters.get_mut(cluster), state.nodes.get_mut(id)) else { return Ok(()) };
+    let left = node.placement().and_then(|place| cluster.maintenance.left_cycles.remove(&place.name));
+    let Some(mut cycle) = left else { return require(false) };
+    // Unless the node is returning from its reboot, only the uncordon remains to be done.
+    if !(node.upgrades_by_reboot() && cycle.is_at_work() && cycle.boot_id.is_some()) {
+        cycle.leave(state.now_ms);
+    }
+    node.maintenance.cycle.get_or_insert(cycle);
+    state.changes.push(Change::Node(id.clone()));
+    Ok(())
+}
+
+fn leave_behind(state: &mut State, cluster: &ClusterId, id: &NodeId) -> Result<(), Refusal> {
+    let (cluster, node) = (state.cluster(cluster)?, state.node(id)?);
+    let own = &node.maintenance;
+    let is_updating = own.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
+    let (Some(rollout), Some(failure)) = (cluster.maintenance.running(), own.failure.clone()) else {
+        return require(false);
+    };
+    let is_tolerated = cluster.pool_of(node).is_some_and(|pool| state.failure_tolerance(cluster, pool) > 0);
+    require(is_updating && is_tolerated && !node.is_control_plane())?;
+    let number = rollout.number;
+    let Some(node) = state.nodes.get_mut(id) else { return Ok(()) };
+    (node.maintenance.skipped_in, node.maintenance.tolerated_failure) = (number, Some(failure));
+    node.leave_upgrade(msg::skipped(), state.now_ms);
+    state.node_event(true, Reason::MaintenanceEnded, msg::node_left_behind(), id);
+    state.refresh_node(id);
+    Ok(())
 }
 
 pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
@@ -165,14 +245,14 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     state.refresh_cluster(id);
 }
 
-/// Describes the current pass of the cluster's rollout if it switches nodes to another endpoint.
+/// Describes the current run of the cluster's rollout if it switches nodes to another endpoint.
 fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
     let generation = cluster.rolling_generation()?;
     let switches = cluster.configuration.switches_endpoint(generation);
     switches.then(|| msg::stage_switch_endpoint(&generation.settings.endpoint))
 }
 
-fn end_version(state: &mut State, id: &ClusterId) {
+fn end_run(state: &mut State, id: &ClusterId) {
     let now_ms = state.now_ms;
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
         return;
@@ -202,79 +282,27 @@ fn end_version(state: &mut State, id: &ClusterId) {
     state.refresh_cluster(id);
 }
 
-fn open_job(state: &mut State, cluster_id: &ClusterId, id: &NodeId, kind: JobKind) {
-    let now_ms = state.now_ms;
-    let (Some(cluster), Some(node)) = (state.clusters.get(cluster_id), state.nodes.get(id)) else { return };
-    let mut argument =
-        target(state, cluster, node, kind).map(|it| JobArgument::Update(Box::new(it))).unwrap_or_default();
-    let rollout = state.clusters.get_mut(cluster_id).and_then(|cluster| cluster.maintenance.running_mut());
-    rollout.into_iter().filter(|_| kind == JobKind::UpdateControlPlane).for_each(|it| it.key_clearance = None);
-    let Some(node) = state.nodes.get_mut(id) else { return };
-    let is_of_cycle = matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot);
-    if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|_| is_of_cycle) {
-        cycle.enter(Step::Working, now_ms);
-        // A reopened job keeps the same boot ID, so the machine reboots only once.
-        if kind == JobKind::Reboot {
-            let boot_id = cycle.boot_id.get_or_insert_with(|| node.boot_id.clone()).clone();
-            argument = JobArgument::Reboot { boot_id, undrained: None };
-            node.maintenance.rebooted_ms = now_ms;
+fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: Purpose) -> Result<(), Refusal> {
+    let (cluster, node, now_ms) = (state.cluster(cluster_id)?, state.node(id)?, state.now_ms);
+    let own = &node.maintenance;
+    require(
+        !own.cycle.as_ref().is_some_and(Cycle::is_active) && node.maintenance_job().is_none() && own.failure.is_none(),
+    )?;
+    let overrides = match (cluster.request_of(node, now_ms), cluster.maintenance.running()) {
+        (Some(request), _) if request.purpose == purpose => request.overrides,
+        (None, Some(rollout)) if purpose == Purpose::Update => {
+            // A kubelet must not be newer than an API server.
+            require(
+                cluster.needs_of(node).contains(JobKind::UpdateKubelet) && state.are_control_planes_updated(cluster),
+            )?;
+            rollout.overrides()
         }
+        _ => return require(false),
+    };
+    if let Some(blocker) = state.blocker(node, Disruption::Evict, overrides, now_ms) {
+        return Err(blocker.refusal(node));
     }
-    state.add_job(id, kind, |job| Job { input: JobInput::Maintenance(argument), ..job });
-    state.refresh_if_exclusive(kind, id);
-}
-
-fn reboot_undrained(state: &mut State, id: &NodeId) {
-    let Some(node) = state.nodes.get_mut(id) else { return };
-    let own = &mut node.maintenance;
-    let is_forced = own.request.take().is_some_and(|request| request.drain.force == Some(true));
-    let (stays, boot_id) =
-        (own.cycle.as_ref().is_some_and(|cycle| cycle.stays && !cycle.is_ending()), Some(node.boot_id.clone()));
-    own.cycle = Some(Cycle { now: true, stays, boot_id, ..Cycle::new(Purpose::Reboot, Step::Working, state.now_ms) });
-    own.rebooted_ms = state.now_ms;
-    let mode = if is_forced { UndrainedReboot::Force } else { UndrainedReboot::KeepQuorum };
-    let input = JobInput::Maintenance(JobArgument::Reboot { boot_id: node.boot_id.clone(), undrained: Some(mode) });
-    state.add_job(id, JobKind::Reboot, |job| Job { input, ..job });
-    state.node_event(true, Reason::MaintenanceStarted, msg::rebooting_without_drain(), id);
-    state.refresh_if_exclusive(JobKind::Reboot, id);
-}
-
-/// Builds the input for a node's upgrade job. The version to install comes from the cluster's
-/// latest upgrade, even if that upgrade was cancelled.
-fn target(state: &State, cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Target> {
-    let upgrade = cluster.maintenance.rollout.as_ref()?;
-    let fields = &cluster.spec.kubeadm;
-    let sections = node.is_control_plane().then_some(&fields.init).into_iter().chain([&fields.join]);
-    let ignored = sections.filter_map(|it| it["nodeRegistration"]["ignorePreflightErrors"].as_array()).flatten();
-    let ignored: BTreeSet<&str> = ignored.filter_map(|check| check.as_str()).collect();
-    let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane)
-        && !state.control_planes(&cluster.id).any(|other| other.has_done(upgrade, kind));
-    let etcd_step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
-    let is_repair = kind == JobKind::RepairControlPlane;
-    // A repair gets the managed files that the node last applied, if they are still stored.
-    let applied =
-        || cluster.configuration.generation(cluster.generation_of(node)).unwrap_or(&cluster.configuration.published);
-    let generation = if is_repair { Some(applied().number) } else { upgrade.generation() };
-    let clearance = cluster.key_clearance(node, state.now_ms).filter(|_| kind == JobKind::UpdateControlPlane);
-    Some(Target {
-        cleared_keys: clearance.map(|it| it.keys.clone()).unwrap_or_default(),
-        version: upgrade.version().to_owned(),
-        generation: generation.unwrap_or_default(),
-        force: is_repair && upgrade.options.drain.force == Some(true),
-        overwrite_drift: upgrade.options.overwrite_drift,
-        etcd_tag: etcd_step.map(EtcdStep::image_tag).unwrap_or_default(),
-        first: is_first,
-        patches: cluster.patches_of(node),
-        imported: cluster.origin != Origin::Created,
-        ignored_checks: ignored.into_iter().map(str::to_owned).collect(),
-        probe: kind == JobKind::UpdateKubelet
-            && node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.probe == Some(Probe::Passed)),
-        ..state.software_target(cluster, node, upgrade.release())
-    })
-}
-
-fn begin_cycle(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Purpose) {
-    let (Some(cluster), Some(node)) = (state.clusters.get(cluster), state.nodes.get_mut(id)) else { return };
+    let (Some(cluster), Some(node)) = (state.clusters.get(cluster_id), state.nodes.get_mut(id)) else { return Ok(()) };
     let own = &mut node.maintenance;
     let (request, stays) = (own.request.take(), purpose == Purpose::Drain || own.cycle.is_some());
     let (drain, now) = request.as_ref().map(|request| (request.drain.clone(), request.now)).unwrap_or_default();
@@ -286,6 +314,7 @@ fn begin_cycle(state: &mut State, cluster: &ClusterId, id: &NodeId, purpose: Pur
         state.begin_probe(id);
     }
     state.refresh_node(id);
+    Ok(())
 }
 
 /// Formats the maintenance purpose for the Node's annotation.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, Refusal, State,
-    jobs::control_plane_lock::why_unable,
+    disruption::control_planes::why_unable,
     limits,
     message::msg,
     record::{Job, JobInput, JobKind, Node},
@@ -62,7 +62,7 @@ impl CheckUpdate {
         for (id, target) in jobs {
             state.nodes.get_mut(&id).into_iter().for_each(drop_oldest_check);
             let input = JobInput::Task(JobArgument::Update(Box::new(target)));
-            state.add_job(&id, JobKind::CheckUpdate, |job| Job { input, ..job });
+            state.add_job(state.permit(&id, JobKind::CheckUpdate, &[])?, |job| Job { input, ..job });
         }
         Ok((first, state.last_job))
     }

@@ -119,6 +119,7 @@ impl MaintainNodes {
         let is_upgrades = |cycle: &Cycle| cycle.purpose == Purpose::Update && !cycle.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         let problem = match self.action {
+            NodeAction::Drain | NodeAction::Reboot if cluster.is_restoring() => msg::cluster_is_restored(),
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
             NodeAction::Retry if own.failure.is_none() => msg::no_failed_maintenance(),
             NodeAction::Retry => return None,
@@ -204,7 +205,7 @@ impl MaintainNodes {
                 let is_stuck = cycle
                     .as_ref()
                     .is_some_and(|it| it.purpose != Purpose::Update && (is_disconnected || it.is_at_work()));
-                own.skipped_in = upgrade;
+                (own.skipped_in, own.tolerated_failure) = (upgrade, None);
                 if is_stuck {
                     node.hold(msg::skipped(), now_ms);
                 }

@@ -44,8 +44,8 @@ impl StartRollout {
     /// Returns the configuration generations that the rollout applies, in order.
     pub fn generations(&self, state: &State, cluster: &Cluster) -> Vec<u64> {
         // An upgrade rewrites the nodes' files anyway, but not the ConfigMaps.
-        let needs_own_pass = self.releases.is_empty() || !cluster.configuration.config_map_drift.is_empty();
-        state.generations_due(cluster, self.options.overwrite_drift && needs_own_pass)
+        let needs_own_run = self.releases.is_empty() || !cluster.configuration.config_map_drift.is_empty();
+        state.generations_due(cluster, self.options.overwrite_drift && needs_own_run)
     }
 
     /// Checks whether the cluster's running rollout already does what this command asks for.

@@ -1,51 +1,17 @@
-//! The control plane lock, which lets only one control-plane node at a time run a disruptive job. A
-//! job kind opts in by requiring [`LockKind::ControlPlane`].
+//! The rules that keep a cluster's control planes from being disrupted at the same time.
 //!
-//! The lock is not stored: a node holds it while it has an unfinished job of such a kind.
-//! Quarantining (`LockNode`) or removing the node also releases the lock.
-
-use std::fmt;
+//! The control plane lock is not stored: a node holds it while it has an unfinished job of a kind that
+//! requires [`LockKind::ControlPlane`]. Quarantining (`LockNode`) or removing the node also releases it.
 
 use muster_cluster::claim;
 
+use super::Blocker;
 use crate::{
     ClusterId, NodeId, State,
-    message::{Message, ToMessage, msg},
+    message::{Message, msg},
     nodes::derive_phase::lost_membership,
     record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node},
 };
-
-/// The reason why a control-plane node cannot start an exclusive job (one that needs the control
-/// plane lock) now. Each variant holds the name of the node concerned.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Blocker {
-    /// A control-plane node is running a job that needs the control plane lock. This resolves
-    /// without intervention.
-    Busy(String, JobKind),
-    /// Another control-plane node is joining.
-    Joining(String),
-    /// Another control-plane node is down, for the given reason.
-    Down(String, Message),
-    /// This control-plane node cannot run the job, for the given reason.
-    Unable(String, Message),
-}
-
-impl fmt::Display for Blocker {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.to_message().fmt(f)
-    }
-}
-
-impl ToMessage for Blocker {
-    fn to_message(&self) -> Message {
-        match self {
-            Self::Busy(name, kind) => msg::blocked_by_job(&name, &kind),
-            Self::Joining(name) => msg::blocked_by_join(&name),
-            Self::Down(name, why) => msg::blocked_by_outage(&name, &why),
-            Self::Unable(name, why) => msg::cannot_run_job(&name, &why),
-        }
-    }
-}
 
 impl State {
     /// Returns all nodes of a cluster that were approved as control-plane nodes.
@@ -70,23 +36,8 @@ impl State {
         }
     }
 
-    /// Returns what prevents this node from starting a job that needs the control plane lock, if
-    /// anything. If `is_urgent` is set, the job may start even while other control-plane nodes are
-    /// down.
-    pub fn blocker(&self, node: &Node, kind: JobKind, is_urgent: bool) -> Option<Blocker> {
-        let unable = |why| Some(Blocker::Unable(node.label(), why));
-        let place = node.placement().filter(|_| node.is_control_plane());
-        let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else {
-            return unable(msg::not_a_control_plane());
-        };
-        if let Some(why) = why_unable(node, kind) {
-            return unable(why);
-        }
-        // These jobs would start the static Pods that a removal has stopped.
-        let is_repair = matches!(kind, JobKind::RenewCertificates | JobKind::ReconcileControlPlane);
-        if is_repair && node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final) {
-            return unable(msg::node_is_being_removed());
-        }
+    /// Checks [`Rule::Exclusion`](super::Rule::Exclusion) for `node`.
+    pub(super) fn busy_control_plane(&self, cluster: &Cluster, node: Option<&Node>) -> Option<Blocker> {
         if let Some(job) = self.exclusive_job(&cluster.id) {
             let holder = self.nodes.get(&job.node)?;
             return Some(match holder.attached {
@@ -94,27 +45,21 @@ impl State {
                 None => Blocker::Down(holder.label(), msg::disconnected_during_job(&job.id, &job.kind)),
             });
         }
+        let etcd_joiner = cluster.lock(LockKind::EtcdJoin).holder;
+        let others = self.control_planes(&cluster.id).filter(|other| node.is_none_or(|node| node.id != other.id));
+        others.filter(|other| other.attached.is_some()).find_map(|other| {
+            if etcd_joiner.as_ref() == Some(&other.id) && !other.has_stopped() {
+                return Some(Blocker::Joining(other.label()));
+            }
+            // A reboot job ends when the agent starts, which may be before the node's etcd does.
+            (other.reconnect_deadline_ms() > Some(self.now_ms)).then(|| Blocker::Busy(other.label(), JobKind::Reboot))
+        })
+    }
+
+    /// Checks [`Rule::Quorum`](super::Rule::Quorum) for the control plane `node`.
+    pub(super) fn unhealthy_peer(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
         let etcd_joiner = cluster.lock(LockKind::EtcdJoin).holder;
-        if is_urgent {
-            let joins_etcd = |other: &&Node| {
-                etcd_joiner.as_ref() == Some(&other.id) && other.attached.is_some() && !other.has_stopped()
-            };
-            // A reboot job ends when the agent starts, which may be before the node's etcd does.
-            let reboots = |other: &&Node| other.attached.is_some() && other.reconnect_deadline_ms() > Some(self.now_ms);
-            let other = others.find(|other| joins_etcd(other) || reboots(other))?;
-            let name = other.label();
-            return Some(if joins_etcd(&other) {
-                Blocker::Joining(name)
-            } else {
-                Blocker::Busy(name, JobKind::Reboot)
-            });
-        }
-        // Unlike an upgrade, a configuration change renews no certificates, so it must not delay them.
-        let installs_release = cluster.maintenance.running().is_some_and(|rollout| rollout.release().is_some());
-        if kind == JobKind::RenewCertificates && installs_release && cluster.maintenance.changes_control_planes() {
-            return unable(msg::upgrade_renews_certificates());
-        }
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
             true => why_down_except(other, node.stopped_pods())

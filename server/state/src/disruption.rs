@@ -1,0 +1,263 @@
+//! The disruption policy, which decides whether a disruption may start now
+//! (docs/concepts/disruption-policy.md).
+//!
+//! [`rules`] is the policy's table. The maintenance planner evaluates it to choose its moves, and the
+//! state machine evaluates it again when it applies them. A job can only be created with a `Permit`.
+//!
+//! The policy stores nothing. What is occupied follows from open jobs and maintenance cycles.
+
+mod budget;
+pub(crate) mod control_planes;
+pub(crate) mod messages;
+
+use std::fmt;
+
+use strum::{Display, VariantArray};
+
+pub use budget::{Availability, PoolUsage};
+
+use crate::{
+    NodeId, PauseReason, Refusal, State,
+    message::{Message, ToMessage, msg},
+    record::{Cluster, JobKind, Node, RemovalStage},
+};
+
+/// An action that can affect a cluster's workloads, API or data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Disruption {
+    /// Cordons a node and evicts its Pods.
+    Evict,
+    /// Restarts a node's kubelet.
+    RestartKubelet,
+    /// Restarts or stops a control plane's static Pods.
+    RestartControlPlane,
+    /// Adds or removes a voting etcd member.
+    ChangeEtcdMembership,
+    /// Powers a machine off, or reboots it.
+    PowerOff,
+    /// Resets a machine, or overwrites its disk.
+    Wipe,
+}
+
+/// A condition for starting a disruption. Rules are checked in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Rule {
+    /// No restore is replacing the cluster's etcd.
+    Restore,
+    /// etcd holds the data that Muster knows.
+    DataChanged,
+    /// Neither a user nor Muster has paused the cluster.
+    Pause,
+    /// A maintenance window is open.
+    Window,
+    /// Fewer than `maxUnavailable` workers of the node's pool are in maintenance.
+    Concurrency,
+    /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
+    /// to be. For a control plane: no other control plane is in a maintenance cycle.
+    Budget,
+    /// No control plane is restarting, rebooting or joining etcd. Applies only to control planes.
+    Exclusion,
+    /// All other control planes and etcd members are healthy. Applies only to control planes.
+    Quorum,
+    /// The machine is known not to be an etcd member.
+    EtcdMember,
+    /// No drain is making progress. Applies only to control planes.
+    Drains,
+}
+
+/// A reason to bypass some rules. The state machine derives it from the records, never from a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Override {
+    /// A user has requested a drain, a reboot or a removal, or has started a rollout with `--now`.
+    Requested,
+    /// A user has requested the work with `--now`, or with a command that always starts immediately.
+    Now,
+    /// The node is already out of service for this work.
+    Started,
+    /// The node's certificates are due for renewal.
+    Expiring,
+    /// The node's certificates have expired. Control planes must not wait for each other then.
+    Expired,
+    /// A user has forced a renewal.
+    Forced,
+    /// The work may bring back a control plane that is down.
+    Repair,
+    /// The machine is joining the cluster.
+    Join,
+    /// The machine is being installed, and serves no cluster yet.
+    Install,
+    /// The work is a part of the cluster's restore.
+    Restore,
+}
+
+impl Disruption {
+    /// Returns the disruption that a job of this kind causes, if any. Join steps have their own guards.
+    pub const fn of(kind: JobKind) -> Option<Self> {
+        use JobKind as K;
+        match kind {
+            K::UpdateKubelet | K::UpdateKubeconfigs | K::RestartKubelet => Some(Self::RestartKubelet),
+            K::RenewCertificates | K::ReconcileControlPlane | K::RepairControlPlane => Some(Self::RestartControlPlane),
+            K::UpgradeEtcd | K::UpdateControlPlane => Some(Self::RestartControlPlane),
+            K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
+            K::Reboot => Some(Self::PowerOff),
+            K::Decommission | K::InstallOs => Some(Self::Wipe),
+            K::Inspect | K::TakeSnapshot | K::CheckUpdate | K::CheckVirtualIp | K::PrepareUpdate => None,
+            K::PrepareRestore | K::DiscardRestore | K::InstallSoftware => None,
+            K::Init | K::JoinPrepare | K::JoinEtcd | K::JoinFinish | K::JoinWhole | K::JoinWorker => None,
+            K::WaitReady | K::Reset | K::Adopt | K::Restore => None,
+        }
+    }
+}
+
+impl Rule {
+    /// Returns the disruptions to which the rule applies.
+    pub const fn disruptions(self) -> &'static [Disruption] {
+        use Disruption::{ChangeEtcdMembership, Evict, PowerOff, RestartControlPlane, RestartKubelet, Wipe};
+        match self {
+            Self::Restore | Self::DataChanged | Self::Pause | Self::Window => Disruption::VARIANTS,
+            Self::Concurrency => &[Evict, RestartKubelet, PowerOff],
+            Self::Budget => &[Evict],
+            Self::Exclusion => &[RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
+            Self::Quorum | Self::Drains => &[RestartKubelet, RestartControlPlane, PowerOff],
+            Self::EtcdMember => &[Wipe],
+        }
+    }
+
+    /// Returns the overrides that bypass the rule.
+    pub const fn overrides(self) -> &'static [Override] {
+        use Override::{Expired, Expiring, Forced, Install, Join, Now, Repair, Requested, Restore, Started};
+        match self {
+            Self::Restore => &[Install, Restore],
+            Self::DataChanged => &[Expired, Install, Restore],
+            Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
+            Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
+            Self::Concurrency | Self::Budget => &[Now, Started, Restore],
+            Self::Exclusion | Self::EtcdMember => &[Restore],
+            Self::Quorum => &[Expired, Forced, Repair, Restore],
+            Self::Drains => &[Expired, Repair, Restore],
+        }
+    }
+}
+
+/// Returns the rules that must hold for `disruption` to start with these overrides, in order.
+pub fn rules(disruption: Disruption, overrides: &[Override]) -> impl Iterator<Item = Rule> {
+    let all = Rule::VARIANTS.iter().copied();
+    #[cfg(any(test, feature = "testing"))]
+    let all = all.filter(|rule| !crate::testing::is_rule_removed(*rule));
+    all.filter(move |rule| {
+        rule.disruptions().contains(&disruption) && !rule.overrides().iter().any(|it| overrides.contains(it))
+    })
+}
+
+/// The reason why a disruption cannot start now. Each `String` is the name of the node concerned.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Blocker {
+    /// The cluster is paused or being restored.
+    Paused(Message),
+    /// A control-plane node is running a disruptive job. This resolves without intervention.
+    Busy(String, JobKind),
+    /// Another control-plane node is joining.
+    Joining(String),
+    /// Another control-plane node is down, for the given reason.
+    Down(String, Message),
+    /// This node cannot run the job, for the given reason.
+    Unable(String, Message),
+    /// Another rule does not hold.
+    Waiting(Message),
+}
+
+impl fmt::Display for Blocker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_message().fmt(f)
+    }
+}
+
+impl ToMessage for Blocker {
+    fn to_message(&self) -> Message {
+        match self {
+            Self::Paused(why) | Self::Waiting(why) => why.clone(),
+            Self::Busy(name, kind) => msg::blocked_by_job(&name, &kind),
+            Self::Joining(name) => msg::blocked_by_join(&name),
+            Self::Down(name, why) => msg::blocked_by_outage(&name, &why),
+            Self::Unable(name, why) => msg::cannot_run_job(&name, &why),
+        }
+    }
+}
+
+impl Blocker {
+    pub(crate) fn refusal(&self, node: &Node) -> Refusal {
+        Refusal::WrongPhase { phase: node.phase, problem: self.to_message() }
+    }
+}
+
+/// The proof that the policy allows one job on one node. Only [`State::permit`] creates it.
+pub(crate) struct Permit {
+    node: NodeId,
+    kind: JobKind,
+}
+
+impl Permit {
+    pub(crate) fn into_parts(self) -> (NodeId, JobKind) {
+        (self.node, self.kind)
+    }
+}
+
+impl State {
+    /// Returns the permit for a job of this kind, or the refusal that names its blocker.
+    pub(crate) fn permit(&self, id: &NodeId, kind: JobKind, overrides: &[Override]) -> Result<Permit, Refusal> {
+        let node = self.node(id)?;
+        match self.job_blocker(node, kind, overrides, self.now_ms) {
+            Some(blocker) => Err(blocker.refusal(node)),
+            None => Ok(Permit { node: id.clone(), kind }),
+        }
+    }
+
+    /// Returns why the policy does not allow a job of this kind on `node` now, if it does not.
+    pub fn job_blocker(&self, node: &Node, kind: JobKind, overrides: &[Override], now_ms: u64) -> Option<Blocker> {
+        self.blocker(node, Disruption::of(kind)?, overrides, now_ms)
+    }
+
+    /// Returns why the policy does not allow `disruption` on `node` now, if it does not.
+    pub fn blocker(&self, node: &Node, disruption: Disruption, overrides: &[Override], now_ms: u64) -> Option<Blocker> {
+        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else {
+            return Some(Blocker::Unable(node.label(), msg::node_has_no_cluster()));
+        };
+        rules(disruption, overrides).find_map(|rule| self.violation(rule, cluster, Some(node), now_ms))
+    }
+
+    /// Returns why `rule` does not hold, if it does not. Without a `node`, checks only what applies to the
+    /// whole cluster, as for an etcd member that is on none of Muster's nodes.
+    pub fn violation(&self, rule: Rule, cluster: &Cluster, node: Option<&Node>, now_ms: u64) -> Option<Blocker> {
+        let paused = |reason: PauseReason| Blocker::Paused(reason.cause());
+        match rule {
+            Rule::Restore => cluster.is_restoring().then(|| paused(PauseReason::Restoring)),
+            Rule::DataChanged => cluster.has_changed_data().then(|| paused(PauseReason::DataChanged)),
+            Rule::Pause => {
+                let by_user = cluster.maintenance.paused.then(|| Blocker::Paused(msg::cluster_paused()));
+                cluster.safety_pause().map(paused).or(by_user)
+            }
+            Rule::Window => (!cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)))
+                .then(|| Blocker::Waiting(msg::window_closed())),
+            Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?, now_ms),
+            Rule::Exclusion | Rule::Quorum | Rule::Drains if node.is_some_and(|it| !it.is_control_plane()) => None,
+            Rule::Exclusion => self.busy_control_plane(cluster, node),
+            Rule::Quorum => self.unhealthy_peer(cluster, node?),
+            Rule::EtcdMember => self.why_machine_may_be_member(cluster, node?).map(Blocker::Waiting),
+            Rule::Drains => self.is_evicting(cluster, now_ms).then(|| Blocker::Waiting(msg::drain_in_progress())),
+        }
+    }
+
+    fn why_machine_may_be_member(&self, cluster: &Cluster, node: &Node) -> Option<Message> {
+        match node.maintenance.removal.as_ref().map(|removal| removal.stage) {
+            None => self.etcd_guard(node),
+            // The member was seen to be gone before the first attempt.
+            Some(RemovalStage::Reset) => None,
+            Some(_) => self.own_member(cluster, node).map_or_else(Some, |member| {
+                member.map(|it| msg::machine_is_etcd_member(&node.label(), &cluster.spec.name, &it.member.id))
+            }),
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Counts the unavailable nodes of each pool against its `maxUnavailable`.
+
+use super::{Blocker, Disruption, Rule};
+use crate::{
+    State,
+    maintenance::record::Cycle,
+    message::msg,
+    record::{Cluster, Node},
+};
+
+/// How a node counts against its pool's budget.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Availability {
+    /// The node serves workloads, or has not joined.
+    #[default]
+    Available,
+    /// A user has excluded the node from the running rollout, so it does not count even if it is down.
+    Skipped,
+    /// The node is not Ready, or stays cordoned until a user acts.
+    Unavailable,
+    /// The node is in a maintenance cycle, or has a disruptive job.
+    InMaintenance,
+}
+
+impl Availability {
+    /// Checks whether the node uses a unit of its pool's budget.
+    pub const fn is_down(self) -> bool {
+        matches!(self, Self::Unavailable | Self::InMaintenance)
+    }
+}
+
+/// The budget of one pool, and its use. All fields are numbers of nodes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PoolUsage {
+    /// The pool's `maxUnavailable`.
+    pub budget: u32,
+    /// The nodes that are [`Availability::InMaintenance`].
+    pub in_maintenance: u32,
+    /// The nodes that are down, including those in maintenance.
+    pub down: u32,
+}
+
+impl PoolUsage {
+    /// Counts one node.
+    pub fn add(&mut self, node: Availability) {
+        self.in_maintenance += u32::from(node == Availability::InMaintenance);
+        self.down += u32::from(node.is_down());
+    }
+
+    /// Records that a node which was already counted as `node` enters maintenance.
+    pub fn occupy(&mut self, node: Availability) {
+        self.in_maintenance += u32::from(node != Availability::InMaintenance);
+        self.down += u32::from(!node.is_down());
+    }
+
+    /// Checks whether starting maintenance on a worker that counts as `node` would violate `rule`.
+    pub fn violates(self, rule: Rule, node: Availability) -> bool {
+        (rule == Rule::Concurrency && self.in_maintenance >= self.budget)
+            || (rule == Rule::Budget && self.down >= self.budget && !node.is_down())
+    }
+}
+
+impl Cluster {
+    /// Returns the position of the node's pool in the spec. A pool cannot be removed while it has a node.
+    pub(crate) fn pool_index(&self, node: &Node) -> usize {
+        let is_own = |name| node.placement().is_some_and(|place| place.pool == *name);
+        self.spec.pools.iter().position(|pool| is_own(&pool.name)).unwrap_or_default()
+    }
+
+    /// Returns how `node` counts against its pool's budget.
+    pub(crate) fn availability(&self, node: &Node) -> Availability {
+        let (own, record) = (&node.maintenance, &self.maintenance);
+        let has_job = node.has_joined() && node.open_jobs().any(|job| Disruption::of(job.kind).is_some());
+        let is_skipped =
+            record.running().is_some_and(|it| own.skipped_in == it.number && own.tolerated_failure.is_none());
+        if own.cycle.as_ref().is_some_and(Cycle::is_active) || (has_job && !is_skipped) {
+            Availability::InMaintenance
+        } else if is_skipped {
+            Availability::Skipped
+        } else if own.cycle.is_some()
+            || (node.has_joined() && !node.counts_as_ready())
+            || node.is_returning()
+            || node.placement().is_some_and(|place| record.unavailable.contains(&place.name))
+        {
+            Availability::Unavailable
+        } else {
+            Availability::Available
+        }
+    }
+}
+
+impl State {
+    /// Returns the usage of each of the cluster's pools, in the order of its spec.
+    pub(crate) fn pool_usage(&self, cluster: &Cluster) -> Vec<PoolUsage> {
+        let mut pools = vec![(PoolUsage::default(), 0); cluster.spec.pools.len()];
+        for node in self.nodes_of(&cluster.id) {
+            let Some((usage, size)) = pools.get_mut(cluster.pool_index(node)) else { continue };
+            let availability = cluster.availability(node);
+            usage.add(availability);
+            *size += u32::from(node.has_joined() || availability.is_down());
+        }
+        let pools = pools.into_iter().zip(&cluster.spec.pools);
+        pools.map(|((usage, size), pool)| PoolUsage { budget: pool.budget(size), ..usage }).collect()
+    }
+
+    /// Checks [`Rule::Concurrency`] or [`Rule::Budget`].
+    pub(super) fn budget_violation(&self, rule: Rule, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Blocker> {
+        let why = if node.is_control_plane() {
+            let is_in_cycle = |it: &&Node| it.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);
+            let other = self.control_planes(&cluster.id).find(is_in_cycle).filter(|_| rule == Rule::Budget)?;
+            msg::control_plane_in_maintenance(&other.label())
+        } else {
+            let usage = *self.pool_usage(cluster).get(cluster.pool_index(node))?;
+            if usage.violates(rule, cluster.availability(node)) {
+                msg::budget_used_up(&node.placement()?.pool, &usage.budget)
+            } else {
+                (rule == Rule::Budget && !cluster.maintenance.has_fresh_sync(now_ms))
+                    .then(msg::unavailable_nodes_unknown)?
+            }
+        };
+        Some(Blocker::Waiting(why))
+    }
+}

@@ -1,0 +1,105 @@
+//! Checks and applies [`MaintenanceMove::StartJob`](super::MaintenanceMove::StartJob).
+
+use muster_cluster::job::{JobArgument, UndrainedReboot};
+
+use super::require;
+use crate::{
+    ClusterId, NodeId, Reason, Refusal, State,
+    disruption::{Override, control_planes::why_unable},
+    maintenance::{
+        Progress,
+        record::{Cycle, Purpose, Stage, Step},
+    },
+    message::msg,
+    record::{Cluster, Job, JobInput, JobKind, Node},
+};
+
+pub(super) fn apply(
+    state: &mut State,
+    cluster_id: &ClusterId,
+    id: &NodeId,
+    kind: JobKind,
+    argument: JobArgument,
+) -> Result<(), Refusal> {
+    let (cluster, node, now_ms) = (state.cluster(cluster_id)?, state.node(id)?, state.now_ms);
+    require(why_unable(node, kind).is_none())?;
+    if kind == JobKind::RenewCertificates {
+        require(state.needs_renewal(node, now_ms))?;
+        return state.start_renewal(id, &[], None).map(drop);
+    } else if kind == JobKind::ReconcileControlPlane {
+        return state.start_ca_repair(id);
+    }
+    require(node.maintenance_job().is_none() && node.maintenance.failure.is_none())?;
+    let Some(overrides) = check(state, cluster, node, kind, &argument) else { return require(false) };
+    let permit = state.permit(id, kind, overrides)?;
+    let is_of_cycle = cluster.cycle_job(node) == Some(kind);
+    if let Some(rollout) = state.clusters.get_mut(cluster_id).and_then(|it| it.maintenance.running_mut()) {
+        rollout.key_clearance.take_if(|_| kind == JobKind::UpdateControlPlane);
+    }
+    if kind.removes_node() {
+        state.prepare_removal_job(id, kind);
+    }
+    let Some(own) = state.nodes.get_mut(id).map(|node| &mut node.maintenance) else { return Ok(()) };
+    let is_undrained = matches!(argument, JobArgument::Reboot { undrained: Some(_), .. });
+    if is_undrained {
+        let stays = own.cycle.as_ref().is_some_and(|cycle| cycle.stays && !cycle.is_ending());
+        own.cycle = Some(Cycle { now: true, stays, ..Cycle::new(Purpose::Reboot, Step::Working, now_ms) });
+        own.request = None;
+    } else if is_of_cycle || kind.removes_node() {
+        own.cycle.iter_mut().for_each(|cycle| cycle.enter(Step::Working, now_ms));
+    }
+    if let JobArgument::Reboot { boot_id, .. } = &argument {
+        own.cycle.iter_mut().for_each(|cycle| cycle.boot_id = Some(boot_id.clone()));
+        own.rebooted_ms = now_ms;
+    }
+    state.add_job(permit, |job| Job { input: JobInput::Maintenance(argument), ..job });
+    if is_undrained {
+        state.node_event(true, Reason::MaintenanceStarted, msg::rebooting_without_drain(), id);
+    }
+    state.refresh_if_exclusive(kind, id);
+    Ok(())
+}
+
+/// Returns the job's overrides of the disruption policy, or `None` if a precondition does not hold.
+fn check(
+    state: &State,
+    cluster: &Cluster,
+    node: &Node,
+    kind: JobKind,
+    argument: &JobArgument,
+) -> Option<&'static [Override]> {
+    let now_ms = state.now_ms;
+    let cycle = state.cycle_view(cluster, node, now_ms).filter(|cycle| cycle.job == Some(kind));
+    let is_drained =
+        cycle.is_some_and(|it| matches!(it.step, Step::Drained | Step::Working) && it.progress == Progress::Ready);
+    let started = |precondition: bool| precondition.then_some(&[Override::Started][..]);
+    if let JobArgument::Reboot { boot_id, undrained } = argument {
+        let Some(mode) = undrained else {
+            return started(is_drained && kind == JobKind::Reboot && boot_id == node.boot_to_leave());
+        };
+        let request = state.undrained_reboot_request(cluster, node).filter(|_| kind == JobKind::Reboot)?;
+        let is_safe = state.why_etcd_must_run(cluster, node, request).is_none()
+            && (*mode == UndrainedReboot::KeepQuorum || request.drain.force == Some(true));
+        return (is_safe && *boot_id == node.boot_id).then(|| request.repair_overrides());
+    } else if kind.removes_node() {
+        return started(
+            *argument == cluster.removal_argument(kind) && state.may_run_removal_job(cluster, node, kind, is_drained),
+        );
+    }
+    let target = argument.update_target()?;
+    if cycle.is_some() {
+        return started(is_drained && kind != JobKind::Reboot);
+    }
+    let rollout = cluster.maintenance.running().filter(|_| node.maintenance.removal.is_none())?;
+    if kind == JobKind::RepairControlPlane {
+        return cluster.is_repair_due(node).then_some(&[Override::Repair]);
+    }
+    let needs = cluster.needs_of(node);
+    // Everything else follows the download and the snapshot, and the kubelet's update needs a drain.
+    let is_prepared = !needs.contains(JobKind::PrepareUpdate) && cluster.maintenance.stage() > Some(Stage::Snapshot);
+    let is_in_order = kind == JobKind::PrepareUpdate || (is_prepared && kind != JobKind::UpdateKubelet);
+    let cleared = cluster.key_clearance(node, now_ms).map_or(&[][..], |clearance| &clearance.keys);
+    let keeps_data_readable = kind != JobKind::UpdateControlPlane
+        || (!cluster.needs_key_check(node, now_ms) && target.cleared_keys == cleared);
+    (needs.contains(kind) && is_in_order && keeps_data_readable).then(|| rollout.overrides())
+}

@@ -1,0 +1,106 @@
+//! The lists of passes that make up upgrades, configuration changes and renewals. Only the planner reads
+//! them, so they can change without a new state version.
+
+use super::record::Stage;
+use crate::{disruption::Disruption, record::JobKind};
+
+/// One job on a set of nodes, followed by a gate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pass {
+    /// The nodes that run the job if they need it.
+    pub nodes: Nodes,
+    /// The job. `None` if the pass only waits for its gate.
+    pub job: Option<JobKind>,
+    /// The disruption with which the pass begins on each node. [`Disruption::Evict`] starts a
+    /// maintenance cycle, which drains the node before the job.
+    pub disruption: Option<Disruption>,
+    /// What must hold once no node needs the job, before the next pass begins.
+    pub gate: Option<Gate>,
+    /// Whether a node that joins after the pass has ended must still run the job.
+    pub includes_late_nodes: bool,
+}
+
+/// The nodes of a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Nodes {
+    /// All nodes, as many at a time as the disruption policy allows.
+    All,
+    /// The control planes, one after another in the order of their names. An interrupted one is
+    /// therefore picked again.
+    ControlPlanes,
+}
+
+/// A condition that ends a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gate {
+    /// etcd is healthy and can be upgraded, and a virtual IP that the nodes will use is configured.
+    Preconditions,
+    /// The policy would let a control plane restart, as far as pauses and windows are concerned.
+    Schedule,
+    /// An etcd snapshot has been taken.
+    Snapshot,
+    /// All etcd members are healthy, and compatible with the Kubernetes version.
+    Etcd,
+    /// The API servers report the new version, and settings that kubeadm reverted are restored.
+    Settings,
+    /// kubeadm's ConfigMaps and kube-proxy have the new configuration.
+    Published,
+}
+
+impl Pass {
+    /// Creates a pass that runs `job` on `nodes` without draining them.
+    pub const fn new(nodes: Nodes, job: JobKind) -> Self {
+        Self { nodes, job: Some(job), disruption: Disruption::of(job), gate: None, includes_late_nodes: false }
+    }
+
+    const fn wait_for(gate: Gate) -> Self {
+        Self { nodes: Nodes::All, job: None, disruption: None, gate: Some(gate), includes_late_nodes: false }
+    }
+
+    const fn until(self, gate: Gate) -> Self {
+        Self { gate: Some(gate), ..self }
+    }
+
+    const fn drained(self) -> Self {
+        Self { disruption: Some(Disruption::Evict), ..self }
+    }
+
+    const fn with_late_nodes(self) -> Self {
+        Self { includes_late_nodes: true, ..self }
+    }
+}
+
+const PREPARE: Pass = Pass::new(Nodes::All, JobKind::PrepareUpdate).with_late_nodes().until(Gate::Schedule);
+const CONTROL_PLANES: Pass = Pass::new(Nodes::ControlPlanes, JobKind::UpdateControlPlane).with_late_nodes();
+const KUBELETS: Pass = Pass::new(Nodes::All, JobKind::UpdateKubelet).drained();
+
+/// The passes for one Kubernetes version, each with the stage that users see while it runs.
+pub const UPGRADE: &[(Stage, Pass)] = &[
+    (Stage::Check, Pass::wait_for(Gate::Preconditions)),
+    (Stage::Prepare, PREPARE),
+    (Stage::Snapshot, Pass::wait_for(Gate::Snapshot)),
+    (Stage::Etcd, Pass::new(Nodes::ControlPlanes, JobKind::UpgradeEtcd).until(Gate::Etcd)),
+    (Stage::ControlPlanes, CONTROL_PLANES),
+    (Stage::Settings, Pass::wait_for(Gate::Settings)),
+    (Stage::Kubelets, KUBELETS),
+];
+
+/// The passes for one configuration generation.
+pub const CONFIGURATION: &[(Stage, Pass)] = &[
+    (Stage::Check, Pass::wait_for(Gate::Preconditions)),
+    (Stage::Prepare, PREPARE),
+    (Stage::Snapshot, Pass::wait_for(Gate::Snapshot)),
+    (Stage::Etcd, Pass::wait_for(Gate::Etcd)),
+    (Stage::ControlPlanes, CONTROL_PLANES),
+    (Stage::Settings, Pass::wait_for(Gate::Settings)),
+    (Stage::Kubelets, Pass::new(Nodes::ControlPlanes, JobKind::UpdateKubeconfigs)),
+    (Stage::Kubelets, Pass::new(Nodes::All, JobKind::UpdateKubeconfigs)),
+    (Stage::Kubelets, KUBELETS),
+    (Stage::Publish, Pass::wait_for(Gate::Published)),
+];
+
+/// The only pass of a certificate renewal. It has no stage, so it can run while a rollout is stopped.
+pub const RENEWAL: Pass = Pass::new(Nodes::All, JobKind::RenewCertificates);
+
+/// The only pass of the repair of CAs that kubeadm has dropped from kubeconfigs.
+pub const CA_REPAIR: Pass = Pass::new(Nodes::All, JobKind::ReconcileControlPlane);

@@ -1,0 +1,170 @@
+//! Plans a rollout from its list of passes.
+
+use super::Planner;
+use crate::{
+    disruption::{Disruption, Override, Rule},
+    maintenance::{
+        Activity, Agent, Etcd, Exemption, Health, Machine, Move, RolloutView, UpdateResult, Wait,
+        passes::{Gate, Nodes, Pass},
+        record::{Purpose, Stage, Step},
+    },
+    record::JobKind,
+};
+
+/// What a rollout does after the users' requests have been planned.
+#[derive(PartialEq)]
+pub(super) enum Next {
+    /// Start the maintenance cycles of this pass.
+    Cycles(Pass),
+    /// Change the stage.
+    Move(Move),
+}
+
+/// The result of checking a gate.
+enum Verdict {
+    Open,
+    Closed,
+    /// The rollout must return to this stage.
+    Repeat(Stage),
+}
+
+impl Pass {
+    fn includes(&self, machine: &Machine) -> bool {
+        self.job.is_some_and(|job| machine.needs.contains(job))
+            && (self.nodes == Nodes::All || machine.is_control_plane())
+    }
+}
+
+impl<'a> Planner<'a> {
+    /// Plans the jobs of the current stage's passes, and those that late nodes have missed.
+    pub(super) fn roll_out(&mut self, rollout: &RolloutView) -> Option<Next> {
+        if let Some(halt) = rollout.halt {
+            self.wait(halt);
+            return None;
+        }
+        let (earlier, rest) = rollout.passes.split_at(rollout.passes.partition_point(|(it, _)| *it < rollout.stage));
+        for (_, pass) in earlier.iter().filter(|(_, pass)| pass.includes_late_nodes) {
+            // Only a node's own jobs wait for its download.
+            if !self.run_pass(pass, rollout) && pass.disruption.is_some() {
+                return None;
+            }
+        }
+        // A member that joins after the gate has opened may be too old as well.
+        if let Some((stage, _)) = earlier.last().filter(|(_, pass)| pass.gate == Some(Gate::Etcd))
+            && !matches!(rollout.etcd, Etcd::Fit | Etcd::Unhealthy)
+        {
+            return Some(Next::Move(Move::EnterStage(*stage)));
+        }
+        for (stage, pass) in rest {
+            if *stage != rollout.stage {
+                return Some(Next::Move(Move::EnterStage(*stage)));
+            } else if pass.disruption == Some(Disruption::Evict)
+                && self.machines().any(|(_, it)| pass.includes(it) || it.is_updating())
+            {
+                return Some(Next::Cycles(*pass));
+            } else if !self.run_pass(pass, rollout) {
+                return None;
+            }
+            match pass.gate.map_or(Verdict::Open, |gate| self.check_gate(gate, rollout)) {
+                Verdict::Open => {}
+                Verdict::Closed => return None,
+                Verdict::Repeat(stage) => return Some(Next::Move(Move::EnterStage(stage))),
+            }
+        }
+        self.passes_gate(Exemption::None).then_some(Next::Move(Move::EndRun))
+    }
+
+    fn pending(&self, pass: &Pass) -> impl Iterator<Item = (usize, &'a Machine)> + use<'a> {
+        let pass = *pass;
+        self.machines().filter(move |(_, it)| pass.includes(it))
+    }
+
+    /// Plans the jobs of a pass that drains no node. Returns `true` if no node needs the job.
+    fn run_pass(&mut self, pass: &Pass, rollout: &RolloutView) -> bool {
+        let Some(job) = pass.job.filter(|_| self.pending(pass).next().is_some()) else { return true };
+        if pass.disruption.is_none() {
+            // Such a job may start outside a window, and after a failure.
+            let is_paused = self.view.violations.iter().any(|rule| *rule != Rule::Window);
+            for (at, _) in self.pending(pass).filter(|(_, it)| !it.is_at_work()) {
+                if is_paused { self.wait(Wait::Paused) } else { self.start_job(at, job, &[]) }
+            }
+            return self.pending(pass).all(|(_, it)| it.agent == Agent::Joining);
+        }
+        let is_sequential = pass.nodes == Nodes::ControlPlanes;
+        let is_running = self.machines().any(|(_, it)| it.activity == Activity::Running(job));
+        // A control plane that joined late must accept a new configuration before another runs it.
+        let is_unchecked = |it: &Machine| it.is_control_plane() && it.needs.contains(JobKind::PrepareUpdate);
+        let is_held = rollout.publishes() && self.machines().any(|(_, it)| is_unchecked(it));
+        if (is_sequential && (is_running || is_held)) || !self.is_scheduled(rollout.overrides) {
+            return false;
+        }
+        let next = self.pending(pass).take(if is_sequential { 1 } else { usize::MAX });
+        for (at, machine) in next.filter(|(_, it)| !it.needs.contains(JobKind::PrepareUpdate) && !it.is_at_work()) {
+            if machine.health == Health::BlocksAll && pass.disruption == Some(Disruption::RestartControlPlane) {
+                self.wait(Wait::Unhealthy(at));
+            } else {
+                self.start_job(at, job, rollout.overrides);
+            }
+        }
+        false
+    }
+
+    /// Plans the maintenance cycles of a pass that drains its nodes.
+    pub(super) fn start_update_cycles(&mut self, pass: Pass) {
+        let overrides: &[Override] = self.view.rollout.as_ref().map_or(&[], |rollout| rollout.overrides);
+        let is_ready = |it: &Machine| it.request.is_none() && !it.needs.contains(JobKind::PrepareUpdate);
+        for (at, _) in self.idle_machines().filter(|(_, it)| pass.includes(it) && is_ready(it)) {
+            if self.is_scheduled(overrides) {
+                self.start_cycle(at, Purpose::Update, overrides);
+            }
+        }
+        for (at, pool) in self.view.pools.iter().enumerate() {
+            let is_left = |it: &&Machine| it.result == UpdateResult::LeftBehind && it.step() == Some(Step::Held);
+            let left = self.view.machines.iter().filter(|it| it.pool == at).filter(is_left);
+            if self.plan.waits.contains(&Wait::Budget(at)) && left.count() >= pool.usage.budget as usize {
+                self.wait(Wait::LeftBehind(at));
+            }
+        }
+    }
+
+    /// Checks a gate, and records the reason for waiting if it is closed.
+    fn check_gate(&mut self, gate: Gate, rollout: &RolloutView) -> Verdict {
+        let wait = match gate {
+            Gate::Preconditions if rollout.awaits_virtual_ip => Wait::VirtualIp,
+            Gate::Preconditions | Gate::Etcd => match rollout.etcd {
+                Etcd::Fit => return Verdict::Open,
+                Etcd::Old | Etcd::OldAndListed if gate == Gate::Preconditions => return Verdict::Open,
+                Etcd::Old => return Verdict::Repeat(Stage::Check),
+                Etcd::OldAndListed | Etcd::TooOld => Wait::EtcdTooOld,
+                Etcd::Unknown | Etcd::Unhealthy => Wait::Etcd,
+            },
+            Gate::Schedule if self.is_scheduled(rollout.overrides) => return Verdict::Open,
+            Gate::Schedule => return Verdict::Closed,
+            Gate::Snapshot if rollout.has_snapshot => return Verdict::Open,
+            Gate::Snapshot => Wait::Snapshot,
+            Gate::Settings if rollout.settings_kept => return Verdict::Open,
+            Gate::Settings => Wait::Settings,
+            Gate::Published => {
+                // The next generation may rely on this one, so a control plane that joins now must get it.
+                let joining = self.machines().find(|(_, it)| it.is_control_plane() && it.agent == Agent::Joining);
+                match (joining, rollout.publication) {
+                    (Some((at, _)), _) => Wait::Unable(at),
+                    (None, Some(true)) => return Verdict::Open,
+                    (None, Some(false)) => Wait::PublicationFailed,
+                    (None, None) if self.is_scheduled(rollout.overrides) => Wait::Publication,
+                    (None, None) => return Verdict::Closed,
+                }
+            }
+        };
+        self.plan.inspection |= matches!(wait, Wait::Etcd | Wait::EtcdTooOld);
+        self.wait(wait);
+        Verdict::Closed
+    }
+}
+
+impl RolloutView {
+    /// Checks whether the current run applies a configuration generation, which ends with its publication.
+    pub fn publishes(&self) -> bool {
+        self.passes.iter().any(|(_, pass)| pass.gate == Some(Gate::Published))
+    }
+}
