@@ -6,7 +6,7 @@ use crate::controller::plan::{PlanInput, PlannedAction};
 
 pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster) -> Option<PlannedAction> {
     match view.state.restore_progress(cluster, view.now_ms)? {
-        RestoreProgress::Due(_) => Some(PlannedAction::propose(AdvanceRestore { cluster: cluster.id.clone() })),
+        RestoreProgress::Due(action) => AdvanceRestore::new(cluster, action).map(PlannedAction::propose),
         RestoreProgress::Snapshot => PlannedAction::snapshot(view, cluster, cluster.restore.as_ref()?.stage_ms),
         RestoreProgress::Waiting(_) | RestoreProgress::Blocked(_) => None,
     }

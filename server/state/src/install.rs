@@ -1,9 +1,9 @@
 //! Installs an operating system and the node software on an approved machine before it joins
 //! (docs/provisioning/empty-rack.md).
 //!
-//! What a machine still needs is derived from the records, and
-//! [`AdvanceInstall`](crate::command::AdvanceInstall) gives it the job. Its preflight report is
-//! evaluated only when it needs nothing more.
+//! What a machine still needs is derived from the records. The leader decides when to propose the job,
+//! and [`AdvanceInstall`] accepts no other job than that. The machine's preflight report is evaluated
+//! only when it needs nothing more.
 
 pub(crate) mod commands;
 mod etcd_guard;
@@ -18,11 +18,12 @@ use muster_cluster::{
     facts::{CLUSTER_MEMBER, MEMBER_MISMATCH},
     install::{Install, OsInstall},
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
     ClusterId, Digest, NodeId, Reason, State,
+    command::AdvanceInstall,
     enrolment::duplicate_hardware::are_alike,
     message::{Message, msg},
     record::{Cluster, ClusterSpec, Job, JobKind, JobState, Node, RestoreStage},
@@ -36,6 +37,31 @@ enum Need {
     Reboot,
     /// A user must act.
     Blocked(Message),
+}
+
+/// A change that advances a node's install. Each one withdraws the open install job, if any, and makes
+/// Muster evaluate the preflight report again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum InstallAction {
+    /// Give the node a job of this kind with this argument.
+    Open(JobKind, JobArgument),
+    /// Leave the node without an install job.
+    Withdraw,
+}
+
+impl InstallAction {
+    /// Checks that the action changes a node that has `need`, and is safe. A job must be exactly the
+    /// needed one, which passed the etcd guard and has the current disk selector and consent.
+    fn is_allowed(&self, node: &Node, need: Option<&Need>) -> bool {
+        let is_open = node.open_install_job().is_some();
+        match (self, need) {
+            (Self::Open(kind, argument), Some(Need::Job(needed, allowed))) => {
+                kind == needed && argument == allowed && (!is_open || node.install.argument != Some(digest(argument)))
+            }
+            (Self::Open(..), _) | (Self::Withdraw, Some(Need::Job(..))) => false,
+            (Self::Withdraw, _) => is_open || (need.is_some() && node.preflight_passed),
+        }
+    }
 }
 
 fn digest(value: &impl Serialize) -> Digest {
@@ -95,17 +121,17 @@ impl State {
         node.open_install_job().is_some() || self.install_need(node).is_some()
     }
 
-    /// Checks whether [`AdvanceInstall`](crate::command::AdvanceInstall) would change the node.
-    pub fn is_install_due(&self, node: &Node, now_ms: u64) -> bool {
-        match (self.install_need(node), node.open_install_job()) {
-            (Some(Need::Job(_, argument)), Some(_)) => node.install.argument != Some(digest(&argument)),
-            (_, Some(_)) => true,
-            (Some(_), None) if node.preflight_passed => true,
-            (Some(Need::Job(_, argument)), None) => {
-                node.failed_install_job(&argument).is_none_or(|job| now_ms >= job.retry_at_ms())
+    /// Plans the next action of the node's install. Returns `None` if none is due.
+    pub fn plan_install(&self, node: &Node, now_ms: u64) -> Option<AdvanceInstall> {
+        let need = self.install_need(node);
+        let action = match &need {
+            Some(Need::Job(kind, argument)) => {
+                let backs_off = node.failed_install_job(argument).is_some_and(|job| now_ms < job.retry_at_ms());
+                (!backs_off || node.preflight_passed).then(|| InstallAction::Open(*kind, argument.clone()))?
             }
-            (Some(Need::Reboot | Need::Blocked(_)) | None, None) => false,
-        }
+            Some(Need::Reboot | Need::Blocked(_)) | None => InstallAction::Withdraw,
+        };
+        action.is_allowed(node, need.as_ref()).then(|| AdvanceInstall { node: node.id.clone(), action })
     }
 
     /// Returns what the node's install is waiting for, and whether that is an error. Returns `None` if

@@ -1,10 +1,10 @@
 //! Restores a cluster from an etcd snapshot (docs/clusters/restore-etcd.md).
 //!
 //! [`RestoreCluster`](crate::command::RestoreCluster) records the request.
-//! [`State::restore_progress`] derives the next action from the records, and
-//! [`AdvanceRestore`](crate::command::AdvanceRestore) applies it, so a restore continues after any
-//! crash. The restored control plane starts only after every old one has reported that it stopped,
-//! or was confirmed to be powered off.
+//! The leader derives the next action from the records with [`State::restore_progress`], so a restore
+//! continues after any crash. [`AdvanceRestore`](crate::command::AdvanceRestore) checks only that the
+//! proposed action is safe. The restored control plane starts only after every old one has reported
+//! that it stopped, or was confirmed to be powered off.
 
 pub(crate) mod commands;
 pub(crate) mod messages;
@@ -16,6 +16,7 @@ use muster_cluster::condition::{
     ClusterCondition::{ControllerManagerReady, SchedulerReady},
     ConditionStatus,
 };
+use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Phase, State,
@@ -37,7 +38,7 @@ const READY_TIMEOUT_MS: u64 = 180_000;
 /// The next action of a restore, or the reason why there is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RestoreProgress {
-    /// [`AdvanceRestore`](crate::command::AdvanceRestore) must apply this action.
+    /// The leader must propose this action with [`AdvanceRestore`](crate::command::AdvanceRestore).
     Due(RestoreAction),
     /// The restore waits for something that needs no user.
     Waiting(Message),
@@ -48,7 +49,7 @@ pub enum RestoreProgress {
 }
 
 /// A change that advances a restore.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreAction {
     /// Give the node a job of this kind.
     Open(NodeId, JobKind),
@@ -99,13 +100,42 @@ impl State {
         })
     }
 
-    /// Returns the next action of the cluster's restore, or `None` if nothing is left to do.
+    /// Checks the safety preconditions of `action` in the restore's current stage. These are part of
+    /// the replicated behaviour, so backoffs, timeouts and ordering do not belong here.
+    fn is_safe_restore_action(&self, cluster: &Cluster, restore: &Restore, action: &RestoreAction) -> bool {
+        use RestoreAction::{DeleteNode, Enter, Instruct, Open};
+        use RestoreStage::{Aborted, Done, Prepare, Rejoin, Start, Stop};
+        let target = self.nodes.get(&restore.node);
+        let usable = || target.filter(|it| self.cannot_prepare(cluster, it).is_none());
+        match (restore.stage, action) {
+            (Prepare, Open(id, JobKind::PrepareRestore)) => {
+                usable().is_some_and(|it| it.id == *id && restore.job(it, JobKind::PrepareRestore).is_none())
+            }
+            (Prepare, Enter(Stop, _)) => {
+                let job = usable().and_then(|it| restore.job(it, JobKind::PrepareRestore));
+                job.is_some_and(|job| job.state == JobState::Done) && self.cannot_stop_all(cluster, restore).is_none()
+            }
+            (Stop, Open(id, kind @ JobKind::StopControlPlane)) => {
+                let node = self.nodes.get(id).filter(|_| target.is_some() && restore.stopping.contains(id));
+                node.is_some_and(|it| cannot_stop(it).is_none() && !restore.job(it, *kind).is_some_and(Job::is_open))
+            }
+            (Stop, Enter(Start, _)) => target.is_some() && restore.stopping.is_empty(),
+            (Start, Instruct) => target.is_some_and(|it| it.steps.is_empty() && cannot_start(it).is_none()),
+            (Start, Enter(Rejoin, _)) => target.is_some_and(Node::has_joined),
+            (Prepare, Enter(Aborted, _)) | (Rejoin, Enter(Done, _)) => true,
+            (Done | Aborted, DeleteNode(former)) => self.returned_machines(restore).any(|(id, _)| id == former),
+            _ => false,
+        }
+    }
+
+    /// Plans the next action of the cluster's restore. Returns `None` if nothing is left to do.
     pub fn restore_progress(&self, cluster: &Cluster, now_ms: u64) -> Option<RestoreProgress> {
         let restore = cluster.restore.as_ref()?;
         let target = self.nodes.get(&restore.node);
         Some(match (restore.stage, target) {
             (RestoreStage::Done | RestoreStage::Aborted, _) => {
-                let id = self.returned_machine(restore, now_ms)?;
+                let (id, _) =
+                    self.returned_machines(restore).find(|(_, it)| now_ms >= it.created_ms + SUPERSEDED_STOP_MS)?;
                 RestoreProgress::Due(RestoreAction::DeleteNode(id.clone()))
             }
             (RestoreStage::Prepare, None) => enter(RestoreStage::Aborted, msg::restore_target_removed()),
@@ -119,35 +149,41 @@ impl State {
 
     fn prepare_progress(&self, cluster: &Cluster, restore: &Restore, target: &Node) -> RestoreProgress {
         let job = restore.job(target, JobKind::PrepareRestore);
-        if let Some(job) = job.filter(|job| job.state == JobState::Failed) {
+        if let Some(job) = job.filter(|job| !job.is_open() && job.state != JobState::Done) {
             return enter(RestoreStage::Aborted, msg::detail(&target.label(), &job.evidence.message));
         }
+        self.cannot_prepare(cluster, target).unwrap_or_else(|| match job {
+            None => open(target, JobKind::PrepareRestore),
+            Some(job) if job.is_open() => RestoreProgress::Waiting(msg::restore_preparing(&target.label())),
+            Some(_) => {
+                self.cannot_stop_all(cluster, restore).unwrap_or_else(|| enter(RestoreStage::Stop, Message::default()))
+            }
+        })
+    }
+
+    /// Returns what happens instead if `target` cannot receive the snapshot now.
+    fn cannot_prepare(&self, cluster: &Cluster, target: &Node) -> Option<RestoreProgress> {
         if target.preflight.is_none() {
-            return RestoreProgress::Waiting(msg::restore_waits_for_agent(&target.label()));
+            return Some(RestoreProgress::Waiting(msg::restore_waits_for_agent(&target.label())));
         }
         // A simulated machine would report success, and real control planes would be stopped.
         if cluster.restored_snapshot().is_none_or(|snapshot| snapshot.content.simulated != target.simulated) {
-            return enter(RestoreStage::Aborted, msg::restore_mixes_simulated(&target.label()));
+            return Some(enter(RestoreStage::Aborted, msg::restore_mixes_simulated(&target.label())));
         }
         if let Some((why, fails)) = self.install_status(target) {
             let text = msg::detail(&target.label(), &why);
-            return if fails { RestoreProgress::Blocked(text) } else { RestoreProgress::Waiting(text) };
+            return Some(if fails { RestoreProgress::Blocked(text) } else { RestoreProgress::Waiting(text) });
         }
-        if let Some(why) = why_unable(target, JobKind::PrepareRestore) {
-            return RestoreProgress::Blocked(msg::restore_target_unable(&target.label(), &why));
-        }
-        match job {
-            None => open(target, JobKind::PrepareRestore),
-            Some(job) if job.is_open() => RestoreProgress::Waiting(msg::restore_preparing(&target.label())),
-            // Stopping only some control planes would cause an outage that no restore follows.
-            Some(_) => self
-                .old_control_planes(cluster)
-                .find_map(cannot_stop)
-                .or_else(|| {
-                    restore.stopping.iter().find(|id| !self.nodes.contains_key(*id)).map(|id| self.forgotten(id))
-                })
-                .unwrap_or_else(|| enter(RestoreStage::Stop, Message::default())),
-        }
+        let why = why_unable(target, JobKind::PrepareRestore)?;
+        Some(RestoreProgress::Blocked(msg::restore_target_unable(&target.label(), &why)))
+    }
+
+    /// Blocks the restore if an old control plane cannot be stopped. Stopping only some would cause
+    /// an outage that no restore follows.
+    fn cannot_stop_all(&self, cluster: &Cluster, restore: &Restore) -> Option<RestoreProgress> {
+        let forgotten =
+            || restore.stopping.iter().find(|id| !self.nodes.contains_key(*id)).map(|id| self.forgotten(id));
+        self.old_control_planes(cluster).find_map(cannot_stop).or_else(forgotten)
     }
 
     /// Blocks the restore because of a forgotten control plane, whose machine may still run.
@@ -253,12 +289,12 @@ impl State {
         })
     }
 
-    /// Returns the former ID of a superseded machine that has enrolled again. Its kubelet may have
-    /// registered a Node before its agent stopped it.
-    fn returned_machine<'a>(&self, restore: &'a Restore, now_ms: u64) -> Option<&'a NodeId> {
-        restore.powered_off.iter().find(|id| {
-            let keys = self.removed_nodes.get(*id).filter(|it| it.superseded).into_iter().flat_map(|it| &it.keys);
-            keys.filter_map(|key| self.node_of_key(key)).any(|it| now_ms >= it.created_ms + SUPERSEDED_STOP_MS)
+    /// Returns the superseded machines that have enrolled again, with their former IDs. Their kubelets
+    /// may have registered Nodes before their agents stopped them.
+    fn returned_machines<'a>(&'a self, restore: &'a Restore) -> impl Iterator<Item = (&'a NodeId, &'a Node)> {
+        restore.powered_off.iter().flat_map(move |id| {
+            let keys = self.removed_nodes.get(id).filter(|it| it.superseded).into_iter().flat_map(|it| &it.keys);
+            keys.filter_map(move |key| Some((id, self.node_of_key(key)?)))
         })
     }
 }
@@ -266,16 +302,22 @@ impl State {
 fn start_progress(target: &Node) -> RestoreProgress {
     if target.has_joined() {
         enter(RestoreStage::Rejoin, Message::default())
-    } else if let Some(why) = why_unable(target, JobKind::Restore) {
-        RestoreProgress::Blocked(msg::restore_target_unable(&target.label(), &why))
-    } else if target.phase == Phase::Failed {
-        let text = msg::detail(&target.label(), &target.message);
-        if needs_user(target) { RestoreProgress::Blocked(text) } else { RestoreProgress::Waiting(text) }
+    } else if let Some(progress) = cannot_start(target) {
+        progress
     } else if target.steps.is_empty() {
         RestoreProgress::Due(RestoreAction::Instruct)
     } else {
         RestoreProgress::Waiting(msg::restore_starting(&target.label()))
     }
+}
+
+/// Returns what the restore waits for if `target` cannot start the restored control plane now.
+fn cannot_start(target: &Node) -> Option<RestoreProgress> {
+    if let Some(why) = why_unable(target, JobKind::Restore) {
+        return Some(RestoreProgress::Blocked(msg::restore_target_unable(&target.label(), &why)));
+    }
+    let text = (target.phase == Phase::Failed).then(|| msg::detail(&target.label(), &target.message))?;
+    Some(if needs_user(target) { RestoreProgress::Blocked(text) } else { RestoreProgress::Waiting(text) })
 }
 
 /// Checks whether the node's join does not continue until a user fixes something.

@@ -9,7 +9,7 @@ use muster_state::{
         RecordDisconnection, RecordDrain, RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
     },
     record::{Attachment, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
-    restore::RestoreProgress,
+    restore::{RestoreAction, RestoreProgress},
 };
 
 use crate::snapshots;
@@ -69,13 +69,31 @@ fn cordon_check(world: &World) -> Option<RecordDrain> {
     })
 }
 
+/// Returns the action that the leader proposes now, if any.
+fn planned(world: &World) -> Option<AdvanceRestore> {
+    let RestoreProgress::Due(action) = world.state.restore_progress(cluster(world), world.now_ms)? else { return None };
+    AdvanceRestore::new(cluster(world), action)
+}
+
+/// Returns each action that a faulty leader could propose for the current stage.
+fn all_proposals(world: &World) -> Vec<AdvanceRestore> {
+    use RestoreStage::{Aborted, Done, Prepare, Rejoin, Start, Stop};
+    let kinds = [JobKind::PrepareRestore, JobKind::StopControlPlane, JobKind::RestartKubelet];
+    let jobs = (1..=6).flat_map(|machine| kinds.map(|kind| RestoreAction::Open(id(machine), kind)));
+    let stages = [Prepare, Stop, Start, Rejoin, Done, Aborted].map(|it| RestoreAction::Enter(it, Default::default()));
+    let deletions = (1..=6).map(|machine| RestoreAction::DeleteNode(id(machine)));
+    let actions = jobs.chain([RestoreAction::Instruct]).chain(stages).chain(deletions);
+    actions.filter_map(|action| AdvanceRestore::new(cluster(world), action)).collect()
+}
+
 /// Applies the restore's actions until it waits for something.
 fn advance(world: &mut World) {
     if let Some(round) = cordon_check(world) {
         world.done(round);
     }
-    while let Some(RestoreProgress::Due(_)) = world.state.restore_progress(cluster(world), world.now_ms) {
-        world.done(AdvanceRestore { cluster: c1() });
+    while let Some(command) = planned(world) {
+        world.done(command.clone());
+        assert!(world.apply(command).is_err(), "a repeated proposal is refused");
     }
 }
 
@@ -399,7 +417,7 @@ fn restore_reports_a_disconnected_worker_that_has_yet_to_register_again() {
 #[test]
 fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_is_prepared() {
     use muster_cluster::{enums::SoftwareSource, install::Install};
-    use muster_state::{command::AdvanceInstall, command::Enrol, command::WipeDisk, facts::Facts};
+    use muster_state::{command::Enrol, command::WipeDisk, facts::Facts};
 
     let mut world = with_snapshot();
     world.done(crate::artifacts::add(crate::artifacts::os_image("debian")));
@@ -421,7 +439,7 @@ fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_
         let hello = world::hello(&target, facts(runs_from_memory));
         world.done(RecordHello { stream: Some(STREAM), simulated: false, ..hello });
         advance(&mut world);
-        world.done(AdvanceInstall { node: target.clone() });
+        world.done(world.state.plan_install(world.node(&target), world.now_ms).unwrap());
         let jobs: Vec<_> = world.node(&target).open_jobs().collect();
         let [job] = jobs[..] else { panic!("{jobs:?}") };
         let has_version = job.argument().update_target().is_some_and(|target| target.version == "v1.35.4");
@@ -429,4 +447,54 @@ fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_
         end_job(&mut world, 7, kind, driver::done(None));
     }
     assert!(world.node(&target).open_jobs().any(|job| job.kind == JobKind::PrepareRestore));
+}
+
+/// Returns those of all possible actions that the state machine accepts now.
+fn accepted(world: &World) -> Vec<RestoreAction> {
+    let is_accepted = |it: &AdvanceRestore| world.state.clone().apply_command(world.now_ms, it.clone()).is_ok();
+    all_proposals(world).into_iter().filter(is_accepted).map(|it| it.action).collect()
+}
+
+#[test]
+fn each_stage_accepts_only_its_safe_actions() {
+    let enter = |stage| RestoreAction::Enter(stage, Default::default());
+    let stop = |machine| RestoreAction::Open(id(machine), JobKind::StopControlPlane);
+    let abort = || enter(RestoreStage::Aborted);
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    assert_eq!(accepted(&world), [RestoreAction::Open(id(1), JobKind::PrepareRestore), abort()]);
+    advance(&mut world);
+    assert_eq!(accepted(&world), [abort()], "the snapshot is not staged");
+    disconnect(&mut world, &id(3));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    assert_eq!(accepted(&world), [abort()], "cp3 cannot be stopped");
+    connect(&mut world, &id(3));
+    assert_eq!(accepted(&world), [enter(RestoreStage::Stop), abort()]);
+    let mut mixed = World { state: world.state.clone(), now_ms: world.now_ms };
+    mixed.state.clusters.get_mut(&c1()).unwrap().snapshots.kept[0].content.simulated = false;
+    assert_eq!(accepted(&mixed), [abort()], "a simulated machine has staged a real snapshot");
+
+    world.done(planned(&world).unwrap());
+    assert_eq!(accepted(&world), [1, 2, 3].map(stop));
+    (1..=2).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    assert!(accepted(&world).is_empty(), "cp3 has not stopped");
+    end_job(&mut world, 3, JobKind::StopControlPlane, driver::failed("etcd still runs"));
+    assert_eq!((planned(&world), accepted(&world)), (None, vec![stop(3)]), "only the leader knows the backoff");
+    world.now_ms += 60_000;
+    end_job(&mut world, 3, JobKind::StopControlPlane, driver::done(None));
+    assert!(accepted(&world).is_empty(), "the restored control plane does not run yet");
+}
+
+#[test]
+fn action_for_another_restore_or_stage_is_refused() {
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    let stale = planned(&world).unwrap();
+    world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::CancelRollout });
+    world.done(restore(&[]));
+    let current = planned(&world).unwrap();
+    assert_eq!(stale.action, current.action);
+    assert!(world.apply(stale).is_err());
+    assert!(world.apply(AdvanceRestore { stage: RestoreStage::Stop, ..current.clone() }).is_err());
+    world.done(current);
 }

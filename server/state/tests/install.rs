@@ -13,8 +13,8 @@ use muster_cluster::{
 use muster_state::{
     NodeId, NodeProblem, Phase,
     command::{
-        AdoptNode, AdvanceInstall, ApproveNode, Enrol, EvaluatePreflight, GrantLock, JobOutcome, RecordHealth,
-        RecordHello, RemoveNode, Report, RetryNode, UpdateCluster, WipeDisk,
+        AdoptNode, ApproveNode, Enrol, EvaluatePreflight, GrantLock, JobOutcome, RecordHealth, RecordHello, RemoveNode,
+        Report, RetryNode, UpdateCluster, WipeDisk,
     },
     facts::{Facts, Finding, Preflight},
     record::{Job, JobKind, LockKind},
@@ -72,8 +72,11 @@ impl World {
 
     /// Runs the planner for `node`, and returns its open install job.
     fn install_job(&mut self, node: &NodeId) -> Option<Job> {
-        self.done(AdvanceInstall { node: node.clone() });
-        assert!(!self.state.is_install_due(self.node(node), self.now_ms), "the planner would not stop");
+        if let Some(command) = self.state.plan_install(self.node(node), self.now_ms) {
+            self.done(command.clone());
+            assert!(self.apply(command).is_err(), "a repeated proposal is refused");
+        }
+        assert_eq!(self.state.plan_install(self.node(node), self.now_ms), None, "the planner would not stop");
         self.node(node).open_jobs().find(|job| job.kind.is_install()).cloned()
     }
 

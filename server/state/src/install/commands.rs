@@ -3,7 +3,7 @@
 use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
-use super::{Need, digest};
+use super::{InstallAction, digest};
 use crate::{
     NodeId, Reason, Refusal, State,
     message::{Message, msg},
@@ -11,33 +11,33 @@ use crate::{
     state::Context,
 };
 
-/// Gives a node the install job that is due, and withdraws one that it no longer needs. The node's
-/// preflight report is evaluated again afterwards.
+/// Applies an action that the leader has planned for a node's install. It is refused if it is
+/// outdated or repeated, or if it is not safe now.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceInstall {
     /// The node.
     pub node: NodeId,
+    /// The action.
+    pub action: InstallAction,
 }
 
 impl AdvanceInstall {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if !state.is_install_due(node, context.now_ms) {
-            return Ok(());
+        if !self.action.is_allowed(node, state.install_need(node).as_ref()) {
+            return Err(Refusal::invalid("action", msg::install_action_not_allowed()));
         }
-        let next = match state.install_need(node) {
-            Some(Need::Job(kind, argument)) => {
-                Some((kind, node.failed_install_job(&argument).map_or(0, |job| job.failures), argument))
-            }
-            Some(Need::Reboot | Need::Blocked(_)) | None => None,
+        let failures = match &self.action {
+            InstallAction::Open(_, argument) => node.failed_install_job(argument).map_or(0, |job| job.failures),
+            InstallAction::Withdraw => 0,
         };
         let Some(node) = state.nodes.get_mut(&self.node) else { return Ok(()) };
         if node.steps.is_empty() {
             (node.preflight_passed, node.preflight_judged) = (false, 0);
         }
         node.jobs.retain(|job| !(job.kind.is_install() && job.is_open()));
-        if let Some((kind, failures, argument)) = next {
+        if let InstallAction::Open(kind, argument) = self.action {
             // Retries would otherwise displace the records of other jobs.
             node.jobs.retain(|job| job.kind != kind);
             node.install.argument = Some(digest(&argument));

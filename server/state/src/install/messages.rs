@@ -3,6 +3,7 @@
 use crate::message::messages;
 
 messages! {
+    install_action_not_allowed() = "is outdated, or is not what the machine needs now";
     installing_os() = "installing the operating system";
     installing_software() = "installing the container runtime and Kubernetes";
     install_starting(kind) = "waiting for {kind} to start";

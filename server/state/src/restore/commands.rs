@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use muster_cluster::{claim, restore::RestoreTarget};
 use serde::{Deserialize, Serialize};
 
-use super::RestoreProgress;
+use super::RestoreAction;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     command::{ApproveNode, RetryNode},
@@ -351,20 +351,35 @@ impl State {
     }
 }
 
-/// Applies the next action of a cluster's restore, if one is due.
+/// Applies an action that the leader has planned for a cluster's restore. It is refused if the restore
+/// or its stage has changed since, or if the action is not safe now.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceRestore {
     /// The cluster.
     pub cluster: ClusterId,
+    /// The restore's identity, which is also the argument of its jobs.
+    pub target: RestoreTarget,
+    /// The stage for which the action was planned.
+    pub stage: RestoreStage,
+    /// The action.
+    pub action: RestoreAction,
 }
 
 impl AdvanceRestore {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let progress = state.restore_progress(state.cluster(&self.cluster)?, context.now_ms);
-        if let Some(RestoreProgress::Due(action)) = progress {
-            state.apply_restore_action(&self.cluster, action);
+    /// Creates the command for the current stage of the cluster's restore, if there is a restore.
+    pub fn new(cluster: &Cluster, action: RestoreAction) -> Option<Self> {
+        let restore = cluster.restore.as_ref()?;
+        Some(Self { cluster: cluster.id.clone(), target: restore.target.clone(), stage: restore.stage, action })
+    }
+
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        let restore = cluster.restore.as_ref().filter(|it| it.target == self.target && it.stage == self.stage);
+        if !restore.is_some_and(|restore| state.is_safe_restore_action(cluster, restore, &self.action)) {
+            return Err(Refusal::invalid("action", msg::restore_action_not_allowed()));
         }
+        state.apply_restore_action(&self.cluster, self.action);
         Ok(())
     }
 }

@@ -58,6 +58,7 @@ messages! {
     restore_completed(number) = "the restore from etcd snapshot {number} is complete";
     restore_completed_except(number, problem) = "etcd snapshot {number} is restored, but {problem}";
     restore_aborted(number, problem) = "the restore from etcd snapshot {number} was aborted: {problem}";
+    restore_action_not_allowed() = "is outdated, or is not safe in the restore's current state";
     restore_not_cancellable() = "the restore is replacing the control planes, and can no longer be cancelled";
     cluster_is_restored() = "the cluster is being restored from an etcd snapshot";
     control_plane_stopped() = "the old control plane has stopped";

@@ -6,15 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_state::{
     Command, CommandEnvelope, NodeId,
     command::{
-        AdvanceRestore, ControlMaintenance, JobOutcome, MaintenanceAction, RecordNodeDeletion, RemoveNode, Report,
-        RestoreCluster,
+        ControlMaintenance, JobOutcome, MaintenanceAction, RecordNodeDeletion, RemoveNode, Report, RestoreCluster,
     },
     record::{JobKind, RestoreStage},
-    restore::RestoreProgress,
+    restore::{RestoreAction, RestoreProgress},
 };
 use proptest::{prelude::*, test_runner::RngSeed};
 
-use super::{c1, cluster, connect, cordon_check, disconnect, id, link_up, on, restore, with_snapshot};
+use super::{
+    all_proposals, c1, cluster, connect, cordon_check, disconnect, id, link_up, on, planned, restore, with_snapshot,
+};
 use crate::properties::pick;
 use crate::snapshots;
 use crate::world::{World, driver};
@@ -102,7 +103,7 @@ impl Model {
     /// Returns the commands of the leader and the agents that would make progress.
     fn progress(&self) -> Vec<Command> {
         let mut commands = driver::next(&self.world.state);
-        commands.push(AdvanceRestore { cluster: c1() }.into());
+        commands.extend(planned(&self.world).map(Command::from));
         let connects = driver::has_api(&self.world.state, &c1()) && !cluster(&self.world).is_connected();
         commands.extend(connects.then(|| link_up().into()));
         commands.extend(cordon_check(&self.world).map(Command::from));
@@ -132,6 +133,16 @@ impl Model {
             }
             7 if b % 4 == 0 && cluster(&self.world).is_restoring() => {
                 self.send(RemoveNode { node, reason: String::new(), force: true }.into());
+            }
+            9 => {
+                // A faulty leader. An abort is always accepted, and would end most histories early.
+                let mut proposals = all_proposals(&self.world);
+                proposals.retain(|it| !matches!(it.action, RestoreAction::Enter(RestoreStage::Aborted, _)));
+                let state = &self.world.state;
+                proposals.retain(|it| state.clone().apply_command(self.world.now_ms, it.clone()).is_ok());
+                if let Some(command) = pick(proposals, b) {
+                    self.send(command.into());
+                }
             }
             kind => match pick(self.progress(), b) {
                 Some(Command::Report(report)) if kind == 8 => {

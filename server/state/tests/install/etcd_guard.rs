@@ -97,3 +97,14 @@ fn control_plane_that_was_forgotten_during_its_etcd_join_is_guarded_until_a_late
     observe(&mut world, &["cp1"]);
     assert!(world.install_job(&node).is_some());
 }
+
+#[test]
+fn proposed_install_is_refused_if_the_guard_has_begun_to_apply() {
+    let mut world = running();
+    observe(&mut world, &["cp1", "cp2"]);
+    let node = world.boot_with_new_keys(3, 20, false);
+    let planned = world.state.plan_install(world.node(&node), world.now_ms).unwrap();
+    assert!(matches!(planned.action, muster_state::install::InstallAction::Open(JobKind::InstallOs, _)));
+    observe(&mut world, &["cp1", "cp2", "cp3"]);
+    assert!(world.apply(planned).is_err());
+}

@@ -2,7 +2,8 @@
 
 use muster_cluster::install::disk::DiskSelector;
 use muster_state::{
-    command::{RecordDisconnection, RecordRollback, Sweep},
+    command::{AdvanceInstall, RecordDisconnection, RecordRollback, Sweep},
+    install::InstallAction,
     limits,
     record::{Attachment, StreamEnd, VerifiedDeviceKey},
 };
@@ -140,4 +141,25 @@ fn consent_needs_a_known_disk_of_a_network_booted_machine_whose_pool_has_an_os_i
     assert!(refusal(&mut world, reviewed.clone()).contains("runs from a disk"));
     world.set_install(&Install::default());
     assert!(refusal(&mut world, reviewed).contains("has no install.osImage"));
+}
+
+#[test]
+fn proposed_install_needs_the_current_consent_and_disk_selector() {
+    let (mut world, node) = with_consent();
+    let plan = |world: &World| world.state.plan_install(world.node(&node), world.now_ms).unwrap();
+    let wiping = plan(&world);
+    world.done(WipeDisk { disk: None, ..world.wipe(&node, DISK) });
+    assert!(world.apply(wiping).is_err(), "the consent was cancelled");
+
+    world.now_ms += 600_000;
+    let any_disk = plan(&world);
+    world.set_install(&Install { disk: DiskSelector { model: "Samsung*".into(), ..DiskSelector::default() }, ..os() });
+    assert!(world.apply(any_disk).is_err(), "the selector has changed");
+
+    let current = plan(&world);
+    world.done(current.clone());
+    let withdraw = AdvanceInstall { node: node.clone(), action: InstallAction::Withdraw };
+    assert!(world.apply(withdraw).is_err(), "the job is still needed");
+    world.end_install(&node, done(None));
+    assert!(world.apply(current).is_err(), "the OS is installed");
 }

@@ -6,7 +6,8 @@ use muster_state::{
         AcceptEtcdData, AdoptNode, ObserveEtcdData, RecordProbe, RecordSnapshotCopies, ReleaseSnapshot, ResealSecrets,
         UpdateCluster,
     },
-    record::ClusterSpec,
+    record::{ClusterSpec, JobKind, RestoreStage},
+    restore::RestoreAction,
 };
 
 use super::{plain, rotating};
@@ -21,9 +22,15 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let off = ClusterSpec { etcd_snapshots: Some(false), ..world::spec("c1") };
     let identity = muster_cluster::etcd::DataIdentity { kube_system_uid: "uid".into(), etcd_cluster_id: "e1".into() };
     let observed = ObserveEtcdData { cluster: "c1".into(), resets: 0, identity, revision: 76, floor: 77 };
+    let advance = muster_state::command::AdvanceRestore {
+        cluster: "c1".into(),
+        target: muster_cluster::restore::RestoreTarget { id: 7, snapshot: 1, token: "c1-7".into(), revision: 700 },
+        stage: RestoreStage::Stop,
+        action: RestoreAction::Open("01node".into(), JobKind::StopControlPlane),
+    };
     vec![
         ("RestoreCluster", plain(crate::etcd_restore::restore(&["cp2"]))),
-        ("AdvanceRestore", plain(muster_state::command::AdvanceRestore { cluster: "c1".into() })),
+        ("AdvanceRestore", plain(advance)),
         ("BeginSnapshot", plain(begin(2))),
         ("RecordSnapshot", plain(record(2, 1_000))),
         ("RecordSnapshotCopies", plain(RecordSnapshotCopies { server: 2, copies: [(id(1), true)].into() })),
