@@ -113,11 +113,15 @@ impl State {
         members.iter().find(|watched| !watched.is_unstarted_learner() && is_at(watched, &addresses))
     }
 
-    /// Returns the node's started etcd member, matched by address or name.
-    pub(crate) fn member_of<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
-        let place = node.placement()?;
+    /// Returns the node's member in the last known member list. A member's name decides before its
+    /// address, which a machine only reports and may have taken over from another control plane.
+    pub fn member_of<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
+        let place = node.placement().filter(|_| node.is_control_plane())?;
         let members = &self.clusters.get(&place.cluster)?.etcd.as_ref()?.members;
-        self.former_member(node).or_else(|| members.iter().find(|watched| watched.member.name == place.name.as_str()))
+        let is_unclaimed =
+            |it: &&WatchedMember| self.control_planes(&place.cluster).all(|other| other.label() != it.member.name);
+        let named = members.iter().find(|watched| watched.member.name == place.name.as_str());
+        named.or_else(|| self.former_member(node).filter(is_unclaimed))
     }
 
     /// Returns why the node cannot join etcd now, or `None` if nothing blocks it. Does not check

@@ -229,8 +229,7 @@ impl State {
     }
 
     fn unschedule_member_removal(&mut self, cluster: &ClusterId, id: &NodeId) {
-        let found = self.clusters.get(cluster).zip(self.nodes.get(id));
-        let member = found.and_then(|(cluster, node)| self.listed_member(cluster, node)).map(|it| it.member.id.clone());
+        let member = self.nodes.get(id).and_then(|node| self.member_of(node)).map(|it| it.member.id.clone());
         if let Some(view) = self.clusters.get_mut(cluster).and_then(|cluster| cluster.etcd.as_mut()) {
             view.removals.retain(|removal| Some(&removal.member) != member.as_ref());
         }

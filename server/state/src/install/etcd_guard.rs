@@ -50,7 +50,7 @@ impl State {
         Some(PossibleMember {
             node: node.id.clone(),
             name: node.label(),
-            id: self.listed_member(cluster, node).map(|watched| watched.member.id.clone()).unwrap_or_default(),
+            id: self.member_of(node).map(|watched| watched.member.id.clone()).unwrap_or_default(),
             addresses: addresses(cluster, node).into_iter().take(limits::ETCD_ADDRESSES_MAX).collect(),
             hardware: Facts { uuid, serial, product, macs, ..Facts::default() },
             joined_ms: join.map_or(0, |step| step.created_ms),

@@ -50,16 +50,6 @@ pub(super) fn arithmetic(members: &[WatchedMember], id: &str) -> Message {
 }
 
 impl State {
-    /// Returns the node's member in the last known member list. A member's name decides before its
-    /// address, which a machine only reports and may have taken over from another.
-    pub(crate) fn listed_member<'a>(&'a self, cluster: &'a Cluster, node: &Node) -> Option<&'a WatchedMember> {
-        let members = &cluster.etcd.as_ref().filter(|_| node.is_control_plane())?.members;
-        let is_unclaimed =
-            |it: &&WatchedMember| self.control_planes(&cluster.id).all(|other| other.label() != it.member.name);
-        let named = members.iter().find(|watched| watched.member.name == node.label());
-        named.or_else(|| self.former_member(node).filter(is_unclaimed))
-    }
-
     /// Returns the node's etcd member, or `None` if it is known to have none. Fails if etcd does not
     /// answer.
     pub(super) fn own_member<'a>(
@@ -71,7 +61,7 @@ impl State {
             return Ok(None);
         }
         match cluster.etcd.as_ref().map(|view| (view.is_current(), &view.problem)) {
-            Some((true, _)) => Ok(self.listed_member(cluster, node)),
+            Some((true, _)) => Ok(self.member_of(node)),
             Some((false, Some(problem))) => Err(msg::removal_needs_member_list(&problem.message)),
             Some((false, None)) | None => Err(msg::etcd_not_listed_yet()),
         }
@@ -81,7 +71,7 @@ impl State {
     pub(super) fn check_powered_off(&self, cluster: &Cluster, node: &Node) -> Result<(), Message> {
         let is_current = cluster.etcd.as_ref().is_some_and(|view| view.is_current());
         // The simulator reports the members and Nodes of all simulated machines as healthy.
-        let member = self.listed_member(cluster, node).filter(|it| is_current && it.healthy && !node.simulated);
+        let member = self.member_of(node).filter(|it| is_current && it.healthy && !node.simulated);
         let sign = if node.attached.is_some() {
             msg::agent_is_connected()
         } else if let Some(watched) = member {

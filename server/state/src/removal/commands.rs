@@ -143,8 +143,7 @@ impl StartRemoval {
         let Some(view) = cluster.etcd.as_ref().filter(|_| !cluster.spec.has_external_etcd()) else { return Ok(()) };
         let is_leaving = |node: &&Node| plan.members.contains(&node.id) || node.maintenance.removal.is_some();
         let leaving = state.control_planes(&cluster.id).filter(is_leaving);
-        let mut leaving: Vec<_> =
-            leaving.filter_map(|node| Some((node, state.listed_member(cluster, node)?))).collect();
+        let mut leaving: Vec<_> = leaving.filter_map(|node| Some((node, state.member_of(node)?))).collect();
         leaving.sort_by_key(|(node, watched)| (watched.counts_towards_quorum(), node.label()));
         let (mut members, mut stops_one) = (view.members.clone(), false);
         for (node, watched) in leaving {

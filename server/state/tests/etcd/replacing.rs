@@ -50,3 +50,20 @@ fn replacing_control_plane_requires_etcd_member_removal() {
         assert_eq!(world.state.nodes.contains_key(&old), !problem.is_empty());
     }
 }
+
+#[test]
+fn machine_that_took_over_an_address_does_not_get_the_member_of_another_control_plane() {
+    let (mut world, second) = one_at_etcd();
+    let member = |world: &World| world.state.member_of(world.node(&second)).map(|it| it.member.id.clone());
+    let named = |name: &str, mut watched: WatchedMember| {
+        watched.member.name = name.into();
+        watched
+    };
+    // cp2 reports 192.0.2.2, at which etcd lists the member of cp1.
+    observe(&mut world, &[named("cp1", voter("a", 2)), named("cp2", voter("b", 9))]);
+    assert_eq!(member(&world).as_deref(), Some("b"));
+    observe(&mut world, &[named("cp1", voter("a", 2))]);
+    assert_eq!(member(&world), None);
+    observe(&mut world, &[voter("a", 1), named("etcd2", voter("c", 2))]);
+    assert_eq!(member(&world).as_deref(), Some("c"), "no node has the member's name");
+}
