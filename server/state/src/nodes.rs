@@ -4,4 +4,5 @@ pub(crate) mod commands;
 pub(crate) mod derive_phase;
 pub(crate) mod health;
 pub(crate) mod messages;
+pub(crate) mod power;
 pub mod record;

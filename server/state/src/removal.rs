@@ -114,7 +114,7 @@ impl State {
                 if is_listed && let Some(member) = self.own_member(cluster, node)? {
                     return member_action(cluster, removal, &member.member.id, now_ms);
                 }
-                if removal.powered_off && checks::had_kubelet(node) {
+                if removal.powered_off && crate::nodes::power::had_kubelet(node) {
                     // Only the API can show that the kubelet has stopped since.
                     Err(msg::removal_needs_api())
                 } else if removal.powered_off {

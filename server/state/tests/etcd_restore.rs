@@ -1,6 +1,7 @@
 //! Tests of restoring a cluster from an etcd snapshot.
 
 mod histories;
+mod powered_off;
 
 use muster_state::{
     NodeId, PauseReason, Refusal,
@@ -127,12 +128,12 @@ fn restore_requires_confirmation_for_exactly_the_unreachable_control_planes() {
 }
 
 #[test]
-fn control_plane_whose_etcd_member_responds_cannot_be_confirmed_as_powered_off() {
+fn etcd_member_without_a_node_cannot_be_confirmed_as_powered_off_while_it_responds() {
     let mut world = with_snapshot();
     disconnect(&mut world, &id(3));
     let members = ["cp1", "cp2", "cp3", "unmanaged"].map(|name| driver::member(name, false));
     world.done(driver::observe_etcd(&world.state, &c1(), members.into()));
-    assert!(refusal(&mut world, restore(&["cp3"])).contains("its etcd member responds"));
+    assert!(refusal(&mut world, restore(&["cp3", "unmanaged"])).contains("its etcd member id-unmanaged responds"));
     assert!(refusal(&mut world, restore(&[])).contains("cp3, unmanaged"));
 }
 

@@ -71,6 +71,10 @@ fn lost_cluster_is_restored_on_a_pending_machine_and_a_returning_control_plane_i
         if refused.contains("is not powered off") { Err(refused) } else { Ok(refused) }
     })?;
     ensure!(unconfirmed.contains("--powered-off cp1,cp2"), "{unconfirmed}");
+    eventually("Muster observes that etcd has no quorum", LONG_TIMEOUT, || {
+        let refused = refusal(&server, &["--on", id]).map_err(|error| format!("{error:#}"))?;
+        if refused.contains("etcd has quorum") { Err(refused) } else { Ok(()) }
+    })?;
     server.done(&[&RESTORE[..], &["--on", id, "--powered-off", "cp1,cp2"]].concat())?;
     assert_eq!(server.nodes()?.len(), 1);
 

@@ -3,6 +3,13 @@
 use crate::message::messages;
 
 messages! {
+    its_agent_is_connected() = "its agent is connected";
+    its_agent_awaits_approval(id) =
+        "its agent has enrolled again; approve it with `muster node approve {id} --replace`, or power the machine off \
+         and run `muster node deny {id}`";
+    its_etcd_member_responds(member) = "its etcd member {member} responds; start its agent, or power the machine off";
+    its_api_server_responds() = "its API server responds; start its agent, or power the machine off";
+    its_kubelet_reports() = "its kubelet has reported to the cluster within about the last minute";
     locked_by_user() = "locked by a user";
     job_node_locked() = "its node was locked";
     node_events_suppressed(max, reason) =

@@ -33,12 +33,6 @@ pub(super) fn check_agent(node: &Node) -> Result<(), Message> {
     why_unable(node, JobKind::Decommission).map_or(Ok(()), Err)
 }
 
-/// Checks whether the node's kubelet was reporting when its Node was last observed.
-pub(super) fn had_kubelet(node: &Node) -> bool {
-    // The node controller replaces the kubelet's reason, such as `KubeletNotReady`, once it is silent.
-    node.api.iter().flat_map(|seen| &seen.node).any(|it| it.ready || it.message.starts_with("Kubelet"))
-}
-
 /// Describes etcd's voters, healthy voters and quorum, before and after member `id` is removed.
 pub(super) fn arithmetic(members: &[WatchedMember], id: &str) -> Message {
     let count = |without: Option<&str>| {
@@ -69,19 +63,8 @@ impl State {
 
     /// Checks that nothing contradicts a user's confirmation that the node's machine is powered off.
     pub(super) fn check_powered_off(&self, cluster: &Cluster, node: &Node) -> Result<(), Message> {
-        let is_current = cluster.etcd.as_ref().is_some_and(|view| view.is_current());
-        // The simulator reports the members and Nodes of all simulated machines as healthy.
-        let member = self.member_of(node).filter(|it| is_current && it.healthy && !node.simulated);
-        let sign = if node.attached.is_some() {
-            msg::agent_is_connected()
-        } else if let Some(watched) = member {
-            msg::member_still_answers(&watched.member.id)
-        } else if had_kubelet(node) && cluster.is_connected() {
-            msg::node_still_ready()
-        } else {
-            return Ok(());
-        };
-        Err(msg::machine_is_not_off(&sign))
+        let sign = node.placement().and_then(|place| self.sign_of_life(cluster, &place.name));
+        sign.map_or(Ok(()), |sign| Err(msg::machine_is_not_off(&sign)))
     }
 
     /// Checks that a running node may be drained and stopped now.

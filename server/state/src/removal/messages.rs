@@ -40,9 +40,6 @@ messages! {
     etcd_voters(voters, healthy, needed) = "{voters} voters, {healthy} healthy, {needed} needed for quorum";
     quorum_before_and_after(before, after) = "etcd before: {before}; after: {after}";
     machine_is_not_off(sign) = "the machine is not known to be powered off: {sign}";
-    agent_is_connected() = "its agent is connected";
-    member_still_answers(member) = "its etcd member {member} answers";
-    node_still_ready() = "its kubelet has reported to the cluster within about the last minute";
     no_control_plane_would_remain(cluster) =
         "no control plane would remain in cluster {cluster}: join or adopt another one first. If this machine is \
          lost, use `muster cluster restore`";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{claim, restore::RestoreTarget};
+use muster_cluster::restore::RestoreTarget;
 use serde::{Deserialize, Serialize};
 
 use super::RestoreAction;
@@ -273,15 +273,6 @@ fn is_plausible(cluster: &Cluster, snapshot: &Snapshot) -> bool {
     snapshot.content.revision.saturating_sub(last) <= REVISION_CLAIM_MAX
 }
 
-/// Checks whether a pending machine is the agent of `node`. Anyone can claim a node ID, so the machine
-/// must also have one of the node's keys or, because keys rotate after a backup, its address.
-fn is_agent_of(node: &Node, machine: &Node) -> bool {
-    let Some(from) = machine.pending_from().filter(|_| machine.facts.was_node == node.id.as_str()) else {
-        return false;
-    };
-    node.identity.previous.contains(&machine.identity.key) || node.facts.addresses.iter().any(|own| own == from)
-}
-
 /// Checks whether the cluster's endpoint is one of the node's own addresses.
 fn has_endpoint(cluster: &Cluster, node: &Node) -> bool {
     let host = cluster.endpoint().rsplit_once(':').map_or(cluster.endpoint(), |(host, _)| host);
@@ -331,23 +322,6 @@ impl State {
         }
         self.enter_restore_stage(id, RestoreStage::Aborted, msg::cancelled_by_user());
         Ok(())
-    }
-
-    /// Returns the evidence that the control plane `name` is running, if there is any.
-    pub fn sign_of_life(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
-        let node = self.node_named(&cluster.id, name);
-        let members = cluster.etcd.iter().filter(|view| view.is_current()).flat_map(|view| &view.members);
-        let version = cluster.health.api_server_versions.get(name.as_str()).filter(|_| cluster.is_connected());
-        let is_same_agent = |it: &&Node| node.is_some_and(|node| is_agent_of(node, it));
-        if node.is_some_and(|node| node.attached.is_some()) {
-            Some(msg::its_agent_is_connected())
-        } else if let Some(machine) = self.nodes.values().find(is_same_agent) {
-            Some(msg::its_agent_awaits_approval(&claim::word(machine.id.as_str())))
-        } else if members.into_iter().any(|it| it.healthy && it.member.name == name.as_str()) {
-            Some(msg::its_etcd_member_responds())
-        } else {
-            version.is_some_and(|version| !version.is_empty()).then(msg::its_api_server_responds)
-        }
     }
 }
 

@@ -8,12 +8,8 @@ messages! {
         "snapshot {number} was taken while the cluster's endpoint was {endpoint}, which the nodes no longer use: \
          choose a snapshot from after the endpoint changed";
     not_powered_off(name, sign) = "control plane {name} is not powered off: {sign}";
-    its_agent_is_connected() = "its agent is connected";
     implausible_revision(snapshot, revision) =
         "snapshot {snapshot} claims the implausible revision {revision}; choose an earlier snapshot";
-    its_agent_awaits_approval(id) = "its agent has enrolled again; approve it with `muster node approve {id} --replace`";
-    its_etcd_member_responds() = "its etcd member responds; start its agent, or power the machine off";
-    its_api_server_responds() = "its API server responds; start its agent, or power the machine off";
     not_an_old_control_plane(name) = "{name} is not an unreachable control plane of this cluster";
     confirm_powered_off(names) =
         "Muster cannot stop the control planes {names}, which could keep serving old data: power them off, and confirm \

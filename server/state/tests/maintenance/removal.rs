@@ -244,7 +244,7 @@ fn machine_that_shows_a_sign_of_life_cannot_be_confirmed_to_be_off() {
     let mut model = Model::new();
     model.assert_refused(removal_of_dead(3), "its agent is connected");
     model.fleet.disconnect(&id(3));
-    model.assert_refused(removal_of_dead(3), "its etcd member id-cp3 answers");
+    model.assert_refused(removal_of_dead(3), "its etcd member id-cp3 responds");
     model.power_off(&id(3));
     model.observe();
     for (ready, message) in [(true, ""), (false, "KubeletNotReady: cni"), (false, "NodeStatusUnknown: silent")] {

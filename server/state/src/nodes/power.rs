@@ -1,0 +1,65 @@
+//! The evidence against a user's confirmation that a machine is powered off.
+
+use muster_cluster::{
+    claim,
+    condition::{ClusterCondition::ControllerManagerReady, ConditionStatus},
+};
+
+use crate::{
+    NodeName, State,
+    message::{Message, msg},
+    record::{Cluster, Node},
+};
+
+impl State {
+    /// Returns the evidence that the machine `name` of `cluster` is running, if there is any. The name
+    /// need not have a node record, as for an etcd member without an agent.
+    ///
+    /// An observation counts only while its source works, so that an outage cannot preserve it and
+    /// prevent the restore that would end the outage.
+    pub fn sign_of_life(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
+        let node = self.node_named(&cluster.id, name);
+        // The simulator serves the members and API servers of stopped machines too.
+        let is_real = node.is_none_or(|node| !node.simulated);
+        let member = cluster.etcd.as_ref().filter(|view| is_real && view.is_current()).and_then(|view| match node {
+            Some(node) => self.member_of(node),
+            None => view.members.iter().find(|it| it.member.name == name.as_str()),
+        });
+        let version = cluster.health.api_server_versions.get(name.as_str());
+        if node.is_some_and(|node| node.attached.is_some()) {
+            Some(msg::its_agent_is_connected())
+        } else if let Some(machine) = node.and_then(|node| self.nodes.values().find(|it| is_agent_of(node, it))) {
+            Some(msg::its_agent_awaits_approval(&claim::word(machine.id.as_str())))
+        } else if let Some(watched) = member.filter(|it| it.healthy) {
+            Some(msg::its_etcd_member_responds(&watched.member.id))
+        } else if is_real && cluster.is_connected() && version.is_some_and(|version| !version.is_empty()) {
+            Some(msg::its_api_server_responds())
+        } else {
+            (node.is_some_and(had_kubelet) && detects_silent_kubelets(cluster)).then(msg::its_kubelet_reports)
+        }
+    }
+}
+
+/// Checks whether the node's kubelet was reporting when its Node was last observed.
+pub(crate) fn had_kubelet(node: &Node) -> bool {
+    // The node controller replaces the kubelet's reason, such as `KubeletNotReady`, once it is silent.
+    node.api.iter().flat_map(|seen| &seen.node).any(|it| it.ready || it.message.starts_with("Kubelet"))
+}
+
+/// Checks whether Muster would learn that a kubelet has stopped. Without etcd's quorum or a controller
+/// manager, an API server keeps serving the Node as Ready.
+fn detects_silent_kubelets(cluster: &Cluster) -> bool {
+    let has_lost_etcd = cluster.etcd.as_ref().is_some_and(|view| view.problem.is_some());
+    cluster.is_connected()
+        && (!has_lost_etcd || cluster.spec.has_external_etcd())
+        && cluster.condition(ControllerManagerReady).status != ConditionStatus::False
+}
+
+/// Checks whether a pending machine is the agent of `node`. Anyone can claim a node ID, so the machine
+/// must also have one of the node's keys or, because keys rotate after a backup, its address.
+fn is_agent_of(node: &Node, machine: &Node) -> bool {
+    let Some(from) = machine.pending_from().filter(|_| machine.facts.was_node == node.id.as_str()) else {
+        return false;
+    };
+    node.identity.previous.contains(&machine.identity.key) || node.facts.addresses.iter().any(|own| own == from)
+}
