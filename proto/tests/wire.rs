@@ -105,7 +105,7 @@ fn spec_is_unchanged_by_the_wire_format() {
         "kubernetes": { "virtualIP": "192.0.2.9", "packageRepository": { "url": "http://r", "signingKey": { "url": "/k" } } },
         "pools": [
             { "name": "a", "role": "worker", "maxUnavailable": 3, "drain": { "force": false, "timeout": "0s", "podSelector": "" } },
-            { "name": "b", "role": "worker", "maxUnavailable": "10%", "match": { "board-serial": "7", "mac": ["a"] } },
+            { "name": "b", "role": "worker", "maxUnavailable": "10%", "maxFailed": 2, "match": { "board-serial": "7", "mac": ["a"] } },
         ],
         "kubeadm": { "kubelet": { "maxPods": 200, "podPidsLimit": -1, "factor": 0.9, "list": [null, {}, [], "", false] } },
     });

@@ -211,6 +211,10 @@ pub struct Pool {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(extend("type" = ["integer", "string"]))]
     pub max_unavailable: Value,
+    /// The number of workers whose update may fail, after the pool's canary has passed, before the
+    /// rollout stops.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub max_failed: u32,
     /// The automatic reboot policy for the pool's machines.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: enums::Reboot,
@@ -408,6 +412,7 @@ impl Pool {
             discovery: Discovery::default(),
             unsafe_skip_ca_verification: false,
             max_unavailable: Value::Null,
+            max_failed: 0,
             reboot: enums::Reboot::default(),
             drain: maintenance::drain::DrainOptions::default(),
             health_gate: maintenance::gates::HealthGate::default(),

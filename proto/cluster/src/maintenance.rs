@@ -117,6 +117,10 @@ impl ClusterSpec {
         }
         for (at, pool) in self.pools.iter().enumerate() {
             pool.health_gate.check(&format!("spec.pools[{at}].healthGate"), faults);
+            if pool.role == Role::ControlPlane && pool.max_failed != 0 {
+                let problem = "a failed control plane always stops a rollout: remove this field";
+                faults.add(&format!("spec.pools[{at}].maxFailed"), problem);
+            }
         }
         for (at, pool) in self.pools.iter().enumerate().filter(|(_, pool)| !pool.max_unavailable.is_null()) {
             let field = format!("spec.pools[{at}].maxUnavailable");
@@ -159,6 +163,20 @@ mod tests {
         {
             assert_eq!(Window::parse(bad), None, "{bad}");
         }
+    }
+
+    #[test]
+    fn max_failed_is_only_for_workers_and_is_not_a_setting_of_the_nodes() {
+        let spec = |max_failed| {
+            let pools = [("cp", Role::ControlPlane), ("w", Role::Worker)];
+            let pools = pools.map(|(name, role)| Pool { max_failed, ..Pool::new(name, role) }).into();
+            ClusterSpec { pools, ..ClusterSpec::default() }
+        };
+        let mut faults = Faults::default();
+        spec(2).check_maintenance(&mut faults);
+        assert_eq!(faults.0.iter().map(|it| it.field.as_str()).collect::<Vec<_>>(), ["spec.pools[0].maxFailed"]);
+        let settings = |max_failed| crate::configuration::Settings::from_spec(&spec(max_failed), |_| 0);
+        assert_eq!(settings(2), settings(0));
     }
 
     #[test]

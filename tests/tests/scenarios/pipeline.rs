@@ -142,6 +142,7 @@ fn specs() -> impl Strategy<Value = Value> {
         ),
         ("providerID", one_of(json!(["none", "muster"]))),
         ("maxUnavailable", one_of(json!([1, 7, "10%"]))),
+        ("maxFailed", (0..9).prop_map(Value::from).boxed()),
         (
             "drain",
             some_of(vec![

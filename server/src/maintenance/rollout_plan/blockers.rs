@@ -151,18 +151,16 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     all.extend(
         not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
     );
-    let (Some(first), Some(last)) = (inputs.request.releases.first(), inputs.request.releases.last()) else {
+    let Some(last) = inputs.request.releases.last() else {
         return all;
     };
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
         all.push(why);
     }
     all.extend(inspection.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
+    // Any worker can fail or be skipped at an intermediate version, so the last version counts.
+    let version = &last.version;
     for kubelets in &inspection.kubelets {
-        // Managed machines with a disk are upgraded through every intermediate version.
-        let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.upgrades_by_reboot() && it.label() == *name);
-        let stays = kubelets.nodes.iter().any(|name| !inputs.is_managed_node(name) || is_diskless(name));
-        let version = if stays { &last.version } else { &first.version };
         let minors = VersionNumbers::of(&kubelets.version).zip(VersionNumbers::of(version));
         if minors.is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor) {
             let (own, names) =

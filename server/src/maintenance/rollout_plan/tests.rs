@@ -7,7 +7,7 @@ use muster_cluster::{
         Settings,
         difference::{Component, Difference, Kind},
     },
-    maintenance::upgrade::EtcdStatus,
+    maintenance::upgrade::{EtcdStatus, Kubelets},
 };
 use muster_state::{
     facts::Preflight,
@@ -192,4 +192,23 @@ fn upgrade_is_blocked_once_for_each_missing_bundle() {
     assert_only_blocker(&fixture.plan(&[NEW]), "muster bundle create v1.36.2 --arch x86_64");
     fixture.state.nodes.get_mut(&"cp2".into()).unwrap().facts.architecture = "aarch64".into();
     assert_eq!(fixture.plan(&[NEW]).blockers.len(), 2);
+}
+
+#[test]
+fn worker_that_was_left_behind_blocks_an_upgrade_that_would_break_the_version_skew() {
+    let is_blocked = |kubelet: &str, versions: &[&str]| {
+        let mut fixture = Fixture::new();
+        let id = testing::worker(&mut fixture.state, "w1");
+        let node = fixture.state.nodes.get_mut(&id).unwrap();
+        node.steps = vec![Job { state: JobState::Done, ..Job::steps(&id, &[JobKind::JoinWorker], 0).remove(0) }];
+        node.preflight = Some(Preflight { kubelet_version: kubelet.into(), generation: 1, ..Preflight::default() });
+        let kubelets = vec![Kubelets { version: kubelet.into(), count: 1, nodes: vec![node.label()] }];
+        let inspection = Inspection { kubelets, ..fixture.cluster.inspection_since(0).unwrap() };
+        fixture.cluster.maintenance.inspection = json!(inspection).to_string();
+        fixture.plan(versions).blockers.iter().any(|it| it.contains("does not support kubelets"))
+    };
+    assert!(is_blocked("v1.32.9", &[NEW]));
+    assert!(!is_blocked("v1.32.9", &[OLD]), "this rollout updates the worker");
+    assert!(!is_blocked("v1.33.9", &[NEW]));
+    assert!(is_blocked("v1.33.9", &[NEW, "v1.37.0"]), "the worker may fail again");
 }
