@@ -55,6 +55,8 @@ pub struct InstructionJob {
     pub kind: JobKind,
     /// The job's non-secret input.
     pub argument: JobArgument,
+    /// Whether the job has a payload.
+    has_payload: bool,
     /// Whether the agent may run the job now. It is `false` while the job waits for an earlier job
     /// or a lock, and while the node is quarantined.
     pub open: bool,
@@ -66,7 +68,7 @@ impl InstructionJob {
     /// Checks whether the job is runnable and needs a payload (files, objects or secrets) sent with
     /// it.
     pub fn needs_payload(&self) -> bool {
-        super::payload::is_needed(self.kind, &self.argument) && self.open && !self.done
+        self.has_payload && self.open && !self.done
     }
 }
 
@@ -93,6 +95,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
         id: job.id.clone(),
         kind: job.kind,
         argument: argument(job),
+        has_payload: super::payload::is_needed(job),
         open: state.is_due(node, job),
         done: job.state == JobState::Done,
     };

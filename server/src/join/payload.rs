@@ -12,7 +12,6 @@ pub(crate) mod restore;
 mod restore_job;
 
 use anyhow::{Context as _, anyhow};
-use muster_cluster::JobArgument;
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
 use muster_state::{
     ClusterId, JobId, NodeId, TokenId,
@@ -68,17 +67,17 @@ struct Records {
     job: Job,
 }
 
-/// Checks whether a job with this kind and argument has a payload.
-pub(super) fn is_needed(kind: JobKind, argument: &JobArgument) -> bool {
-    kind.is_join_call()
-        || matches!(kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore)
-        || configuration::target(argument).is_some()
+/// Checks whether a job has a payload.
+pub(super) fn is_needed(job: &Job) -> bool {
+    job.kind.is_join_call()
+        || matches!(job.kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore)
+        || configuration::target(&job.input).is_some()
 }
 
 /// Builds the payload for one job of a node.
 pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
     let records = records(server, node, job)?;
-    if let Some(target) = configuration::target(records.job.argument()) {
+    if let Some(target) = configuration::target(&records.job.input) {
         return configuration::render(server, &records, target);
     }
     let mut payload = match records.job.kind {

@@ -2,11 +2,10 @@
 
 use anyhow::Context as _;
 use muster_cluster::{
-    JobArgument,
     configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange},
     maintenance::upgrade::Target,
 };
-use muster_state::record::{Cluster, Generation, Pool};
+use muster_state::record::{Cluster, Generation, JobInput, Pool};
 use zeroize::Zeroizing;
 
 use super::{File, Payload, Records};
@@ -16,9 +15,10 @@ fn file(path: &str, mode: u32, content: &str) -> File {
     File { path: path.to_owned(), mode, content: Zeroizing::new(content.as_bytes().to_vec()), transient: false }
 }
 
-/// Returns the target of a job that applies a version of the cluster's configuration to a node.
-/// Returns `None` for any other job.
-pub(super) fn target(argument: &JobArgument) -> Option<&Target> {
+/// Returns the target of a maintenance job that applies a version of the cluster's configuration to a
+/// node. Returns `None` for any other job, which must not receive the configuration's secrets.
+pub(super) fn target(input: &JobInput) -> Option<&Target> {
+    let JobInput::Maintenance(argument) = input else { return None };
     argument.update_target().filter(|target| target.generation != 0)
 }
 
@@ -66,4 +66,20 @@ pub(super) fn render(server: &Server, records: &Records, target: &Target) -> any
     };
     files.push(File { transient: true, ..file(CHANGE_PATH, 0o600, &serde_json::to_string(&change)?) });
     Ok(Payload { files, ..Payload::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_cluster::JobArgument;
+
+    use super::*;
+
+    #[test]
+    fn only_a_maintenance_job_with_a_generation_gets_the_configuration() {
+        let update = |generation| JobArgument::Update(Box::new(Target { generation, ..Target::default() }));
+        assert!(target(&JobInput::Maintenance(update(2))).is_some());
+        for input in [JobInput::Maintenance(update(0)), JobInput::Task(update(2)), JobInput::Order(update(2))] {
+            assert!(target(&input).is_none(), "{input:?}");
+        }
+    }
 }
