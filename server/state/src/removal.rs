@@ -132,7 +132,7 @@ impl State {
                     check_policy(Disruption::ChangeEtcdMembership)?;
                     return Ok(Leaving::Due(RemovalStep::RemoveMember(member.member.id.clone())));
                 }
-                if removal.powered_off && checks::had_kubelet(node) {
+                if removal.powered_off && crate::nodes::power::had_kubelet(node) {
                     // Only the API can show that the kubelet has stopped since.
                     Err(msg::removal_needs_api())
                 } else if removal.powered_off {
@@ -244,8 +244,7 @@ impl State {
     }
 
     fn unschedule_member_removal(&mut self, cluster: &ClusterId, id: &NodeId) {
-        let found = self.clusters.get(cluster).zip(self.nodes.get(id));
-        let member = found.and_then(|(cluster, node)| self.listed_member(cluster, node)).map(|it| it.member.id.clone());
+        let member = self.nodes.get(id).and_then(|node| self.member_of(node)).map(|it| it.member.id.clone());
         if let Some(view) = self.clusters.get_mut(cluster).and_then(|cluster| cluster.etcd.as_mut()) {
             view.removals.retain(|removal| Some(&removal.member) != member.as_ref());
         }
