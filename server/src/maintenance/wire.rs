@@ -222,10 +222,6 @@ impl WaitFormatter<'_> {
                 format!("{} waits: {why}", maintenance_plan.nodes[at].label())
             }
             Wait::Budget(at) | Wait::LeftBehind(at) => self.budget(at),
-            Wait::VersionSkew(at) => format!(
-                "{} was left behind, and its kubelet is too old for the next version",
-                maintenance_plan.nodes[at].label()
-            ),
             Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
@@ -379,9 +375,6 @@ impl WaitFormatter<'_> {
             }
             Wait::PublicationFailed => "correct the cluster file, then: muster cluster apply -f FILE".to_owned(),
             Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: muster cluster apply -f FILE"),
-            Wait::VersionSkew(at) => {
-                format!("{cancel}, then upgrade or remove {}", self.maintenance_plan.nodes[at].label())
-            }
             Wait::LeftBehind(_) => "muster node uncordon NAME if the node works, or: muster node skip NAME".to_owned(),
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),

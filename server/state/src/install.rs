@@ -24,8 +24,9 @@ use sha2::{Digest as _, Sha256};
 use crate::{
     ClusterId, Digest, NodeId, Reason, State,
     command::AdvanceInstall,
+    disruption::Override,
     enrolment::duplicate_hardware::are_alike,
-    message::{Message, msg},
+    message::{Message, ToMessage, msg},
     record::{Cluster, ClusterSpec, Job, JobKind, JobState, Node, RestoreStage},
 };
 
@@ -167,7 +168,7 @@ impl State {
             let finding = report.finding("Leftovers").filter(|_| report.kubeadm_version.is_empty())?;
             return Some(Need::Blocked(msg::quote(&msg::install_blocked_by_leftovers(), &finding.message)));
         }
-        let need = self.os_need(cluster, node, install).or_else(|| self.software_need(cluster, node, install))?;
+        let need = self.os_need(node, install).or_else(|| self.software_need(cluster, node, install))?;
         Some(match need {
             Need::Job(kind, _) if !node.job_kinds.contains(kind) => Need::Blocked(msg::agent_lacks_job_kind(&kind)),
             Need::Job(..) | Need::Reboot | Need::Blocked(_) => need,
@@ -193,7 +194,17 @@ impl State {
         (!is_excluded).then_some((cluster, install))
     }
 
-    fn os_need(&self, cluster: &Cluster, node: &Node, install: &Install) -> Option<Need> {
+    /// Returns why the disruption policy does not let an install overwrite a disk of `node`, if it does not.
+    fn why_not_wiped(&self, node: &Node) -> Option<Message> {
+        self.job_blocker(node, JobKind::InstallOs, &[Override::Install], self.now_ms).map(|it| it.to_message())
+    }
+
+    fn is_restore_target(&self, node: &Node) -> bool {
+        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
+        cluster.filter(|it| it.is_restoring()).and_then(|it| it.restore.as_ref()).is_some_and(|it| it.node == node.id)
+    }
+
+    fn os_need(&self, node: &Node, install: &Install) -> Option<Need> {
         if install.os_image.is_empty() || !node.facts.runs_from_memory || node.simulated {
             return None;
         }
@@ -203,9 +214,9 @@ impl State {
             None => {}
         }
         let mut wipe = node.install.wipe.clone();
-        if let Some(why) = self.etcd_guard(node) {
+        if let Some(why) = self.why_not_wiped(node) {
             // No etcd can be observed until the restore has succeeded, and an empty disk has no data.
-            if cluster.restore.as_ref().is_none_or(|restore| restore.node != node.id || !cluster.is_restoring()) {
+            if !self.is_restore_target(node) {
                 return Some(Need::Blocked(why));
             }
             wipe = None;

@@ -84,7 +84,7 @@ impl MaintenancePlan<'_> {
             snapshots.failures >= SNAPSHOT_FAILURES_MAX && snapshots.requested_ms >= cluster.maintenance.stage_ms();
         let stops = |wait: &Wait| {
             matches!(wait, Wait::Failed(_) | Wait::PublicationFailed | Wait::EtcdTooOld | Wait::NodeAhead)
-                || matches!(wait, Wait::VersionSkew(_) | Wait::LeftBehind(_))
+                || matches!(wait, Wait::LeftBehind(_))
                 || (*wait == Wait::Snapshot && snapshots_fail && snapshots.pending.is_none())
         };
         self.plan.waits.iter().copied().find(stops)

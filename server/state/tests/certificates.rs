@@ -113,12 +113,12 @@ fn failed_certificate_renewal_is_retried_with_increasing_delays() {
         end(&mut world, number, outcome);
         assert!(world.state.needs_renewal(world.node(&one), world.now_ms));
         assert_eq!(
-            world.state.renewal(world.node(&one)).unwrap().retry_at_ms,
+            world.state.renewal_failure(world.node(&one)).unwrap().1,
             world.state.now_ms.saturating_add(pause_ms)
         );
     }
     world.done(ask(false));
-    assert_eq!(world.state.renewal(world.node(&one)).unwrap().retry_at_ms, 0);
+    assert_eq!(world.state.renewal_failure(world.node(&one)), None);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use muster_cluster::drift::CA_LOST;
 use muster_state::{
     JobId, NodeId, Reason,
-    command::{JobOutcome, MaintenanceAction, ReconcileMachine, RecordDriftCheck, RecordHello, RecordSettings, Report},
+    command::{JobOutcome, MaintenanceAction, RecordDriftCheck, RecordHello, RecordSettings, Report},
     facts::{Finding, Preflight},
     record::Attachment,
 };
@@ -41,9 +41,11 @@ fn report(world: &mut World, id: &str, version: &str, findings: Vec<Finding>) {
     world.done(RecordHello { stream: Some(Attachment { server: 1, start: 1, stream: 1 }), preflight, ..hello });
 }
 
-/// Starts the repair of the node's kubeconfigs. Returns the job's number, or `None` if it is refused.
+/// Starts the repair of the node's kubeconfigs. Returns the job's number, or `None` if none is planned.
 fn repair(world: &mut World, id: &str) -> Option<u64> {
-    world.apply(ReconcileMachine { node: id.into() }).ok()
+    let mut moves = world::driver::planned_moves(&world.state, &"c1".into(), world.now_ms).into_iter();
+    world.done(moves.find(|it| it.next.node() == Some(&id.into()))?);
+    Some(world.state.last_job)
 }
 
 /// Returns a formed cluster whose machines have reported their versions.
@@ -143,16 +145,15 @@ fn node_labels_are_checked_for_drift_once_a_day() {
 #[test]
 fn failed_attempt_to_correct_drift_on_a_machine_is_retried_after_a_delay() {
     let mut world = formed();
-    let keep = || ReconcileMachine { node: PLANES[0].into() };
     PLANES.into_iter().for_each(|id| loses_ca(&mut world, id));
     world.now_ms += 20_000;
-    let first = world.done(keep());
+    let first = repair(&mut world, PLANES[0]).unwrap();
     world.done(Report::new(PLANES[0].into(), JobId::numbered(first), world::driver::failed("read-only file system")));
-    assert!(world.apply(keep()).is_err());
+    assert_eq!(repair(&mut world, PLANES[0]), None);
     // The files were restored before the job failed.
     runs(&mut world, PLANES[0], "v1.37.0");
     world.now_ms = world.job(first).retry_at_ms();
-    let second = world.done(keep());
+    let second = repair(&mut world, PLANES[0]).unwrap();
     assert_eq!(world.job(second).failures, 1);
     end(&mut world, second, "a CA");
     let event = world.state.events.iter().rfind(|event| event.reason == Reason::DriftCorrected).unwrap();

@@ -4,8 +4,7 @@ use muster_cluster::etcd::DataIdentity;
 use muster_state::{
     PauseReason,
     command::{
-        AcceptEtcdData, AdvanceMaintenance, BeginSnapshot, MaintainNodes, MaintenanceAction, NodeAction,
-        ObserveEtcdData, RecordDrain,
+        AcceptEtcdData, BeginSnapshot, MaintainNodes, MaintenanceAction, NodeAction, ObserveEtcdData, RecordDrain,
     },
     maintenance::record::{Cycle, Purpose, Step},
 };
@@ -169,7 +168,7 @@ fn nothing_starts_until_the_data_is_accepted_and_then_drained_nodes_are_drained_
     take(&mut world, 2, ("uid", "e1", 500));
     let late = probe(&world, ("uid", "", 500));
     world.done(MaintainNodes { now: true, ..ask(NodeAction::Drain, &"04node".into()) });
-    world.done(AdvanceMaintenance { cluster: "c1".into() });
+    world.advance_maintenance();
     assert_eq!(step(&world, "04node"), None);
     assert!(world.apply(steer(MaintenanceAction::Resume)).unwrap_err().to_string().contains("accept-data"));
 
@@ -178,7 +177,7 @@ fn nothing_starts_until_the_data_is_accepted_and_then_drained_nodes_are_drained_
     world.done(late);
     let (sync, started_ms) = (Default::default(), world.now_ms);
     world.done(RecordDrain { cluster: "c1".into(), sync, started_ms, result: Ok(Default::default()) });
-    world.done(AdvanceMaintenance { cluster: "c1".into() });
+    world.advance_maintenance();
     assert_eq!([step(&world, "04node"), step(&world, "05node")], [Some(Step::Draining); 2]);
     assert!(cluster(&world).safety_pause().is_none() && is_due_after(&world, 0));
     assert_eq!(default_snapshot(&world), 1);

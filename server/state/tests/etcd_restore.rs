@@ -64,7 +64,7 @@ fn cordon_check(world: &World) -> Option<RecordDrain> {
     cluster(world).maintenance.cordon_check.filter(|_| cluster(world).is_connected())?;
     Some(RecordDrain {
         cluster: c1(),
-        round: Default::default(),
+        sync: Default::default(),
         started_ms: world.state.now_ms,
         result: Ok(Default::default()),
     })

@@ -7,11 +7,13 @@ mod gates;
 mod health;
 mod histories;
 pub(crate) mod keys;
+mod moves;
 mod probe;
 mod reboots;
 mod recovery;
 mod removal;
 mod restored_records;
+mod tolerance;
 mod update_checks;
 
 use muster_cluster::{
@@ -27,9 +29,9 @@ use muster_cluster::{
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
-        AdvanceMaintenance, ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction,
-        Publication, RecordAutomaticPlan, RecordDisconnection, RecordDrain, RecordHealth, RecordHello,
-        RecordInspection, RecordPublication, Report, RetryNode, StartRollout, UpdateCluster,
+        ControlMaintenance, GrantLock, JobOutcome, MaintainNodes, MaintenanceAction, NodeAction, Publication,
+        RecordAutomaticPlan, RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordInspection,
+        RecordPublication, Report, RetryNode, StartRollout, UpdateCluster,
     },
     maintenance::{
         Wait,
@@ -210,7 +212,7 @@ impl Fleet {
     }
 
     fn advance(&mut self) {
-        self.world.done(AdvanceMaintenance { cluster: "c1".into() });
+        self.world.advance_maintenance();
     }
 
     /// Returns the result of a node sync that starts now and evicts every Pod that can be evicted.
@@ -390,7 +392,7 @@ fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     fleet.world.advance_to(&fourth, JobKind::JoinPrepare);
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
-    assert!(fleet.waits().contains(&Wait::Hindered(0)), "{:?}", fleet.waits());
+    assert!(fleet.waits().contains(&Wait::ControlPlanes(0)), "{:?}", fleet.waits());
     fleet.world.report(&fourth, done(None));
     fleet.world.done(GrantLock { cluster: "c1".into(), kind: LockKind::EtcdJoin, node: fourth.clone() });
     fleet.world.settle();

@@ -32,11 +32,15 @@ fn with_work_due() -> World {
     world
 }
 
+fn is_renewal_paused(world: &World, now_ms: u64) -> bool {
+    matches!(world.state.renewal_blocker(world.node(&"01node".into()), now_ms), Some(muster_state::Blocker::Paused(_)))
+}
+
 /// Returns whether the renewal, the settings check, the label check and the label change may start.
 fn may_start(world: &World) -> [bool; 4] {
     let (state, cluster, now_ms) = (&world.state, cluster(world), world.now_ms);
     [
-        !state.is_renewal_paused(world.node(&"01node".into()), now_ms),
+        !is_renewal_paused(world, now_ms),
         state.settings_due(cluster, now_ms).is_some(),
         state.labels_due(cluster, now_ms).is_some(),
         state.relabel_next(cluster, None).is_some(),
@@ -89,7 +93,7 @@ fn maintenance_is_paused_if_most_control_planes_disagree_with_the_server_clock()
     assert_eq!(cluster(&world).safety_pause(), None);
     report(&mut world, 2, -3_600_000);
     assert_eq!(cluster(&world).safety_pause(), Some(PauseReason::ClockMismatch));
-    assert!(world.state.is_renewal_paused(world.node(&"01node".into()), world.now_ms + 400 * DAY_MS));
+    assert!(is_renewal_paused(&world, world.now_ms + 400 * DAY_MS));
     report(&mut world, 1, 0);
     assert_eq!(cluster(&world).safety_pause(), None);
 }
@@ -99,7 +103,7 @@ fn paused_cluster_renews_certificates_only_on_request_or_once_they_have_expired(
     let mut world = with_work_due();
     world.done(steer(MaintenanceAction::Pause));
     assert!(!may_start(&world)[0]);
-    assert!(!world.state.is_renewal_paused(world.node(&"01node".into()), world.now_ms + 80 * DAY_MS));
+    assert!(!is_renewal_paused(&world, world.now_ms + 80 * DAY_MS));
     world.done(certificates::ask(false));
     assert!(may_start(&world)[0]);
 }

@@ -88,6 +88,16 @@ impl World {
         self.apply(command).expect("the command is carried out")
     }
 
+    /// Applies the moves that the leader plans for `c1`. The state machine must accept them all.
+    #[track_caller]
+    pub(crate) fn advance_maintenance(&mut self) {
+        for command in driver::planned_moves(&self.state, &"c1".into(), self.now_ms) {
+            if let Err(refusal) = self.apply(command.clone()) {
+                panic!("{command:?} was planned, but refused: {refusal}");
+            }
+        }
+    }
+
     /// Creates an enrolment token for a pool of `c1`, or for one of its nodes.
     pub(crate) fn token(&mut self, id: &str, pool: &str, name: Option<&str>, uses: u32) -> (TokenId, Digest) {
         self.done(token(id, "c1", pool, name, uses));

@@ -89,7 +89,7 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
 
 /// Fetches the cluster's current etcd members and Nodes. This is the quick check that runs between
 /// maintenance steps.
-pub(crate) async fn inspection(api: &Client, etcd: &mut Observer<'_>) -> Result<Inspection, LinkError> {
+pub(crate) async fn inspect(api: &Client, etcd: &mut Observer<'_>) -> Result<Inspection, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
     let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
     let etcd = members.map(|it| EtcdStatus {
@@ -114,7 +114,7 @@ async fn full_inspection(server: &Server, cluster: &Cluster) -> Result<Inspectio
     let access = Access::new(server, cluster, Identity::Administrator("planning an upgrade"))?;
     let known = server.store.read(|state| access::destinations(state, cluster));
     let api = &access.connect(known.clone()).await?.api.client;
-    let inspection = inspection(api, &mut Observer::new(server, &cluster.id)).await?;
+    let inspection = inspect(api, &mut Observer::new(server, &cluster.id)).await?;
     // Each API server counts only its own requests.
     let servers = api_servers(api, known).await?;
     let clients: Vec<Client> = servers.into_iter().filter_map(|it| Some(access.client(it).ok()?.client)).collect();

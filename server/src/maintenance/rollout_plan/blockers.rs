@@ -11,7 +11,9 @@ use muster_cluster::{
 use muster_kubeadm::version::NEWEST_MINOR;
 use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
 use muster_state::{
-    Blocker, limits,
+    Blocker,
+    disruption::Rule,
+    limits,
     maintenance::MAINTENANCE_JOB_KINDS,
     record::{JobKind, Node},
 };
@@ -121,7 +123,9 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     }));
     for node in inputs.control_planes().filter(|node| inputs.updates(node).any()) {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
-        let why = match inputs.state.blocker(node, JobKind::UpdateControlPlane, false) {
+        let violation = |rule| inputs.state.violation(rule, inputs.cluster, Some(node), inputs.now_ms);
+        let unable = node.why_unable().map(|why| Blocker::Unable(node.label(), why));
+        let why = match unable.or_else(|| [Rule::Exclusion, Rule::Quorum].into_iter().find_map(violation)) {
             Some(Blocker::Down(name, _))
                 if inputs.control_planes().any(|it| inputs.repairs(it) && it.label() == name) =>
             {
@@ -131,7 +135,7 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
             Some(Blocker::Unable(name, why)) if inputs.control_planes().count() == 1 => {
                 format!("control plane {name} cannot be updated: {why}")
             }
-            Some(Blocker::Unable(..) | Blocker::Busy(..) | Blocker::Joining(_)) | None => continue,
+            Some(_) | None => continue,
         };
         all.extend((!all.contains(&why)).then_some(why));
     }

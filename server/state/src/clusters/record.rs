@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::maintenance;
 use crate::record::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
-use crate::{ClusterId, NodeId, NodeName, TokenId, message::Message};
+use crate::{ClusterId, NodeId, NodeName, TokenId};
 
 /// Whether a cluster and its PKI were created by Muster or imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]

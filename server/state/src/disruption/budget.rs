@@ -63,7 +63,7 @@ impl PoolUsage {
 impl Cluster {
     /// Returns the position of the node's pool in the spec. A pool cannot be removed while it has a node.
     pub(crate) fn pool_index(&self, node: &Node) -> usize {
-        let is_own = |name| node.placement().is_some_and(|place| place.pool == *name);
+        let is_own = |name: &str| node.placement().is_some_and(|place| place.pool == name);
         self.spec.pools.iter().position(|pool| is_own(&pool.name)).unwrap_or_default()
     }
 

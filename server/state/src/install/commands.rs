@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::{InstallAction, digest};
 use crate::{
     NodeId, Reason, Refusal, State,
+    disruption::Override,
     message::{Message, msg},
     record::{Job, JobInput, Node},
     state::Context,
@@ -28,21 +29,25 @@ impl AdvanceInstall {
         if !self.action.is_allowed(node, state.install_need(node).as_ref()) {
             return Err(Refusal::invalid("action", msg::install_action_not_allowed()));
         }
-        let failures = match &self.action {
-            InstallAction::Open(_, argument) => node.failed_install_job(argument).map_or(0, |job| job.failures),
-            InstallAction::Withdraw => 0,
+        let next = match self.action {
+            InstallAction::Open(kind, argument) => {
+                let failures = node.failed_install_job(&argument).map_or(0, |job| job.failures);
+                let role = if state.is_restore_target(node) { Override::Restore } else { Override::Install };
+                Some((state.permit(&self.node, kind, &[role])?, kind, argument, failures))
+            }
+            InstallAction::Withdraw => None,
         };
         let Some(node) = state.nodes.get_mut(&self.node) else { return Ok(()) };
         if node.steps.is_empty() {
             (node.preflight_passed, node.preflight_judged) = (false, 0);
         }
         node.jobs.retain(|job| !(job.kind.is_install() && job.is_open()));
-        if let InstallAction::Open(kind, argument) = self.action {
+        if let Some((permit, kind, argument, failures)) = next {
             // Retries would otherwise displace the records of other jobs.
             node.jobs.retain(|job| job.kind != kind);
             node.install.argument = Some(digest(&argument));
             let input = JobInput::Task(argument);
-            state.add_job(&self.node, kind, |job| Job { input, failures, ..job });
+            state.add_job(permit, |job| Job { input, failures, ..job });
         }
         state.refresh_node(&self.node);
         Ok(())
@@ -89,7 +94,7 @@ impl WipeDisk {
         let Some(place) = node.placement().filter(|_| node.has_verified_key()) else {
             return wrong(msg::node_not_approved());
         };
-        if let Some(why) = state.unknown_members(node).or_else(|| state.etcd_guard(node)) {
+        if let Some(why) = state.unknown_members(node).or_else(|| state.why_not_wiped(node)) {
             return Err(Refusal::Etcd(why));
         }
         match state.pending_install(node) {

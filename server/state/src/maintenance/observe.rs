@@ -4,14 +4,14 @@ use muster_cluster::{
     JobKinds,
     enums::Reboot,
     maintenance::{drain::REBOOT_REQUIRED, upgrade::Inspection},
-    release::{EtcdVerdict, KUBELET_SKEW, VersionNumbers},
+    release::{EtcdVerdict, VersionNumbers},
 };
 
 use super::{
     Activity, Agent, CycleView, Etcd, Exemption, Health, Machine, PoolView, Progress, Request, RolloutView,
-    UpdateResult, View, Wait,
+    UpdateResult, View,
     passes::{CONFIGURATION, UPGRADE},
-    record::{ClusterMaintenance, Purpose, Rollout, Stage, Step},
+    record::{ClusterMaintenance, Purpose, Rollout, Step},
 };
 use crate::{
     State,
@@ -205,7 +205,10 @@ impl State {
         let awaits_etcd = || {
             node.is_control_plane()
                 && job != Some(JobKind::UpdateKubelet)
-                && !cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), Some(&node.label()))
+                && !cluster.are_etcd_members_healthy(
+                    cycle.step_ms.max(trusted_from_ms),
+                    Some(&self.member_of(node).map_or_else(|| node.label(), |own| own.member.name.clone())),
+                )
         };
         let progress = match cycle.step {
             Step::Draining if !self.may_evict(cluster, node, now_ms) => Progress::Pending,
@@ -232,7 +235,7 @@ impl State {
         let pools = self.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
         let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];
         View {
-            rollout: self.rollout_view(cluster, nodes, &machines),
+            rollout: self.rollout_view(cluster, &machines),
             violations: self.violations(&of_cluster, cluster, None, now_ms),
             has_fresh_sync: record.has_fresh_sync(now_ms),
             leases_renewed: self.are_leases_renewed(cluster),
@@ -244,7 +247,7 @@ impl State {
         }
     }
 
-    fn rollout_view(&self, cluster: &Cluster, nodes: &[&Node], machines: &[Machine]) -> Option<RolloutView> {
+    fn rollout_view(&self, cluster: &Cluster, machines: &[Machine]) -> Option<RolloutView> {
         let (record, drift, generation) = (&cluster.maintenance, &cluster.drift, cluster.rolling_generation());
         let (rollout, stage) = record.running().zip(record.stage())?;
         let version = VersionNumbers::of(rollout.version());
@@ -253,17 +256,11 @@ impl State {
             cluster.health.api_server_versions.get(&node.label()).and_then(|text| VersionNumbers::of(text)) >= version
                 || node.needs(rollout, version).contains(JobKind::UpdateControlPlane)
         };
-        let breaks_skew = |node: &&Node| {
-            let own = node.preflight.as_ref().and_then(|report| VersionNumbers::of(&report.kubelet_version));
-            node.maintenance.skipped_in == rollout.number
-                && own.zip(version).is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor)
-        };
-        let skewed = || nodes.iter().position(breaks_skew).filter(|_| generation.is_none() && stage <= Stage::Etcd);
         Some(RolloutView {
             passes: if generation.is_some() { CONFIGURATION } else { UPGRADE },
             stage,
             overrides: rollout.overrides(),
-            halt: self.nodes_ahead(cluster).next().map(|_| Wait::NodeAhead).or_else(|| skewed().map(Wait::VersionSkew)),
+            has_node_ahead: self.nodes_ahead(cluster).next().is_some(),
             etcd: match cluster.etcd_verdict() {
                 None => Etcd::Unknown,
                 Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unhealthy,

@@ -51,8 +51,8 @@ pub struct RolloutView {
     pub stage: Stage,
     /// The rollout's overrides of the disruption policy.
     pub overrides: &'static [Override],
-    /// What stops the rollout until a user intervenes, if anything.
-    pub halt: Option<Wait>,
+    /// Whether a node runs a later configuration than the records know, which stops the rollout.
+    pub has_node_ahead: bool,
     /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
     /// control planes yet.
     pub awaits_virtual_ip: bool,
@@ -294,8 +294,6 @@ pub enum Wait {
     EtcdTooOld,
     /// A node runs a later configuration than the records know.
     NodeAhead,
-    /// The machine was left behind, and its kubelet is too old for the next Kubernetes version.
-    VersionSkew(usize),
     /// The machines that were left behind use up the pool's budget.
     LeftBehind(usize),
     /// A user or Muster has paused the cluster's maintenance.
@@ -368,28 +366,6 @@ pub struct Plan {
 }
 
 impl Machine {
-    /// Creates the summary of a healthy machine that needs no maintenance.
-    pub fn new(pool: usize, role: Role) -> Self {
-        Self {
-            pool,
-            role,
-            agent: Agent::Ready,
-            availability: Availability::Available,
-            violations: Vec::new(),
-            health: Health::Healthy,
-            exemption: Exemption::None,
-            activity: Activity::Idle,
-            needs: JobKinds::default(),
-            result: UpdateResult::None,
-            needs_key_check: false,
-            request: None,
-            cycle: None,
-            task: None,
-            recovery: None,
-            leaving: None,
-        }
-    }
-
     /// Checks whether the machine is a control-plane node.
     pub fn is_control_plane(&self) -> bool {
         self.role == Role::ControlPlane

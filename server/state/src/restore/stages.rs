@@ -5,6 +5,7 @@ use muster_cluster::{JobArgument, claim, configuration::difference::Component};
 use super::RestoreAction;
 use crate::{
     Change, ClusterId, NodeId, NodeName, PauseReason, Reason, State,
+    disruption::Override,
     maintenance::record::Restored,
     message::{Message, msg},
     record::{
@@ -54,7 +55,9 @@ impl State {
         // The count of earlier failures sets the backoff.
         let failures = self.nodes.get(node).and_then(|node| restore.job(node, kind)).map_or(0, |job| job.failures);
         let input = JobInput::Task(JobArgument::Restore(restore.target));
-        self.add_job(node, kind, |job| Job { input, failures, ..job });
+        if let Ok(permit) = self.permit(node, kind, &[Override::Restore]) {
+            self.add_job(permit, |job| Job { input, failures, ..job });
+        }
     }
 
     /// Asks the target of an abandoned restore to delete its copy of the snapshot.

@@ -3,13 +3,16 @@
 
 use muster_state::{
     NodeId,
-    command::{AdvanceMaintenance, EndEtcdRemoval, EtcdObserved, ObserveEtcd, RemoveNode, StartRemoval},
+    command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd, RemoveNode, StartRemoval},
     record::JobKind,
 };
 use proptest::prelude::*;
 
 use super::{c1, drop_learner, grant, machine, one_at_etcd, remove, watched};
-use crate::world::{World, driver::failure};
+use crate::world::{
+    World,
+    driver::{failure, planned_moves},
+};
 
 /// Returns a random etcd command for a random member, or occasionally the next command of the
 /// normal join flow.
@@ -36,7 +39,10 @@ fn random_command(world: &World, [what, a, b]: [u8; 3]) -> muster_state::Command
             let nodes = if is_kept { [].into() } else { nodes };
             StartRemoval { powered_off: nodes.clone(), nodes, ..StartRemoval::default() }.into()
         }
-        5 if b % 4 == 1 && machines.len() > 1 => AdvanceMaintenance { cluster: c1() }.into(),
+        5 if b % 4 == 1 && machines.len() > 1 => {
+            let moves = planned_moves(&world.state, &c1(), world.now_ms);
+            moves.into_iter().next().map_or_else(|| grant(node).into(), Into::into)
+        }
         5 => remove(&id).into(),
         6 if b % 2 == 0 => EndEtcdRemoval { cluster: c1(), member: id, problem: "etcd refuses".into() }.into(),
         6 => grant(node).into(),

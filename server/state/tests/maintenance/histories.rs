@@ -3,22 +3,26 @@
 //!
 //! Set `MAINTENANCE_HISTORIES=100000` to change the number of histories.
 
+mod view;
+
 use muster_state::{
     maintenance::{
-        Etcd, Leaving, Machine, Move, Needs, Plan, Request, View, Wait, plan,
+        Etcd, Move, Plan, Wait, plan,
         record::{Purpose, Stage, Step},
     },
     record::JobKind,
 };
 
+use view::{Cluster, Leaving, Machine, Needs, Request};
+
 /// Number of steps with faults, and maximum number of fault-free steps to finish afterwards.
 const STEPS: (u32, u32) = (60, 600);
 
-/// A simulated cluster: the planner's view plus the state hidden from the planner.
+/// A simulated cluster: what Muster knows, plus the state hidden from it.
 #[derive(Default)]
 struct History {
     chance: u64,
-    view: View,
+    view: Cluster,
     /// The actual state of etcd, which a cluster inspection would report.
     etcd: Etcd,
     /// Whether a control plane join or certificate renewal is in progress.
@@ -41,13 +45,7 @@ struct History {
 }
 
 fn needs(machine: &Machine) -> Needs {
-    Needs {
-        fetch: !machine.diskless,
-        etcd: false,
-        control_plane: machine.control_plane,
-        kubeconfigs: false,
-        kubelet: true,
-    }
+    Needs { fetch: !machine.diskless, etcd: false, control_plane: machine.control_plane, kubelet: true }
 }
 
 fn is_stopped(machine: &Machine) -> bool {
@@ -179,7 +177,7 @@ impl History {
         self.view.leases_renewed = !self.awaits_leases && !has_restart;
         for (at, machine) in self.view.machines.iter_mut().enumerate() {
             let step = machine.cycle.map(|(_, step)| step);
-            machine.hindered =
+            machine.has_blocking_peer =
                 machine.control_plane && (self.has_other_work || planes_down > usize::from(!machine.able));
             let is_degraded = self.unhealthy.is_some_and(|named| named & (1 << at) == 0);
             machine.degraded = machine.control_plane && is_degraded;
@@ -194,7 +192,7 @@ impl History {
             machine.others_answer &= machine.job.is_none() && step.is_some();
             machine.is_back = step == Some(Step::Returning) && machine.able && !machine.down;
         }
-        plan(&self.view)
+        plan(&self.view.summarise())
     }
 
     /// Asserts the health gates' invariants before the control plane `machine` is restarted.
@@ -297,7 +295,7 @@ impl History {
 
     fn make(&mut self, next: Move) {
         match next {
-            Move::Enter(stage) => {
+            Move::EnterStage(stage) => {
                 let is_fetched = self.view.machines.iter().all(|it| !it.needs.fetch);
                 assert!(stage != Stage::Snapshot || is_fetched, "some machines have not fetched their binaries");
                 if stage == Stage::Prepare && self.view.etcd == Etcd::Old {
@@ -306,7 +304,7 @@ impl History {
                 }
                 self.view.stage = Some(stage);
             }
-            Move::EndVersion => {
+            Move::EndRun => {
                 assert!(
                     self.view.machines.iter().all(|it| it.needs == Needs::default()),
                     "the upgrade ended with outdated machines"
@@ -315,7 +313,7 @@ impl History {
                 assert!(is_restart_over && !self.are_addons_rolling, "the upgrade ended before the cluster gate held");
                 self.next_version();
             }
-            Move::Open(at, kind) => {
+            Move::StartJob(at, kind) => {
                 self.check_job(at, kind);
                 let machine = &mut self.view.machines[at];
                 machine.job = Some(kind);
@@ -323,15 +321,16 @@ impl History {
                     machine.cycle = machine.cycle.map(|(purpose, _)| (purpose, Step::Working));
                 }
             }
-            Move::Begin(at, purpose) => self.begin(at, purpose),
+            Move::StartCycle(at, purpose) => self.begin(at, purpose),
             Move::DrainAgain(at) => {
                 let machine = &mut self.view.machines[at];
                 machine.cycle = machine.cycle.map(|(purpose, _)| (purpose, Step::Draining));
             }
             Move::Return(at) => self.finish(at),
+            Move::LeaveBehind(_) => panic!("no pool tolerates failures"),
             Move::RebootUndrained(_) => panic!("the API is never down"),
             // An empty machine takes its place, so that the indexes of the other moves stay valid.
-            Move::Remove(at) => {
+            Move::Remove(at, _) => {
                 let Machine { pool, control_plane, leaving, upgraded, needs, .. } = self.view.machines[at];
                 assert_eq!(leaving, Some(Leaving::Due));
                 self.view.machines[at] = Machine { pool, control_plane, upgraded, able: true, ..Machine::default() };
@@ -382,8 +381,8 @@ impl History {
             "work remains, but the plan has no move or wait reason"
         );
         let made = if self.ends() { plan.moves.len() } else { self.random_below(1 + plan.moves.len() as u32) as usize };
-        plan.moves[..made].iter().for_each(|next| self.make(*next));
-        let has_sync = plan.sync && self.ends();
+        plan.moves[..made].iter().for_each(|next| self.make(next.clone()));
+        let has_sync = (plan.sync || self.view.machines.iter().any(|it| it.sync_due)) && self.ends();
         self.view.knows_who_is_down |= has_sync;
         self.awaits_leases &= !has_sync || self.are_leases_stuck;
         self.view.addons_ready |= has_sync && !self.are_addons_rolling;

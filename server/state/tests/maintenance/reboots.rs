@@ -175,7 +175,12 @@ fn dead_etcd_member_that_matches_no_node_blocks_a_control_plane_reboot() {
     fleet.etcd = ["3.7.0", "", "3.7.0"];
     let job = fleet.run_to(&id(2), JobKind::Reboot);
     fleet.execute(&job);
-    let urgent = fleet.world.state.blocker(fleet.world.node(&id(3)), JobKind::RenewCertificates, true);
+    let urgent = fleet.world.state.job_blocker(
+        fleet.world.node(&id(3)),
+        JobKind::RenewCertificates,
+        &[muster_state::disruption::Override::Expired],
+        fleet.world.now_ms,
+    );
     assert!(urgent.is_some(), "its agent is back, and its etcd is not");
 }
 

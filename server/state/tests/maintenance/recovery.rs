@@ -85,7 +85,7 @@ fn component_that_is_stopped_on_two_control_planes_does_not_block_their_updates(
     assert_eq!(fleet.jobs(UpdateControlPlane), [1, 2, 3].map(id));
 
     stop(&mut fleet, &[2], &["kube-scheduler"]);
-    let blocker = fleet.world.state.blocker(fleet.world.node(&id(1)), UpdateControlPlane, false);
+    let blocker = fleet.world.state.job_blocker(fleet.world.node(&id(1)), UpdateControlPlane, &[], fleet.world.now_ms);
     assert!(blocker.is_some(), "a healthy control plane still waits");
 }
 

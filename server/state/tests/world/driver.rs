@@ -26,13 +26,23 @@ pub(crate) fn next(state: &State) -> Vec<Command> {
     nodes.chain(reports).chain(of_leader).chain(servers::next(state)).chain(sweep).collect()
 }
 
+/// Returns the moves that the leader proposes for a cluster's maintenance.
+pub(crate) fn planned_moves(
+    state: &State,
+    id: &ClusterId,
+    now_ms: u64,
+) -> Vec<muster_state::command::AdvanceMaintenance> {
+    let cluster = &state.clusters[id];
+    state.maintenance_commands(cluster, state.plan_maintenance(cluster, now_ms).as_ref(), now_ms)
+}
+
 /// Returns the next command that advances the removals of powered-off nodes in a cluster.
 fn removal_work(state: &State, id: &ClusterId) -> Option<Command> {
     let cluster = &state.clusters[id];
     let node = state.nodes_of(id).find(|node| node.has_left())?;
     let staying = state.control_planes(id).filter(|it| it.has_joined() && !it.has_left());
     Some(if state.removal_wait(node).is_none() {
-        muster_state::command::AdvanceMaintenance { cluster: id.clone() }.into()
+        planned_moves(state, id, state.now_ms).into_iter().next()?.into()
     } else if cluster.nodes_to_delete.is_empty() {
         let observation = observe_etcd(state, id, staying.map(|it| member(&it.label(), false)).collect());
         observation.changes_state(state).then_some(observation)?.into()

@@ -38,8 +38,8 @@ impl Pass {
 impl<'a> Planner<'a> {
     /// Plans the jobs of the current stage's passes, and those that late nodes have missed.
     pub(super) fn roll_out(&mut self, rollout: &RolloutView) -> Option<Next> {
-        if let Some(halt) = rollout.halt {
-            self.wait(halt);
+        if rollout.has_node_ahead {
+            self.wait(Wait::NodeAhead);
             return None;
         }
         let (earlier, rest) = rollout.passes.split_at(rollout.passes.partition_point(|(it, _)| *it < rollout.stage));

@@ -3,7 +3,7 @@
 use muster_cluster::JobArgument;
 use muster_state::{
     CommandEnvelope, JobId, Reply,
-    command::{ReconcileMachine, RecordClusterVersion, RecordDriftCheck},
+    command::{RecordClusterVersion, RecordDriftCheck},
     record::{Job, JobInput, JobKind, JobState},
 };
 
@@ -23,7 +23,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let kept = RecordDriftCheck { cluster: "c1".into(), nodes: mk_relabel().nodes, set_again: "labels of cp1".into() };
     vec![
         ("RecordClusterVersion", plain(follow(1))),
-        ("ReconcileMachine", plain(ReconcileMachine { node: "01node".into() })),
         ("RecordDriftCheck", plain(kept)),
         ("RecordSettings", plain(reconciled(START_MS, "a binding"))),
     ]
@@ -32,7 +31,6 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("RecordClusterVersion", Reply::RecordClusterVersion(())),
-        ("ReconcileMachine", Reply::ReconcileMachine(9)),
         ("RecordSettings", Reply::RecordSettings(())),
         ("RecordDriftCheck", Reply::RecordDriftCheck(())),
     ]

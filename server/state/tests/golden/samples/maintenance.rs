@@ -12,8 +12,10 @@ use muster_cluster::release::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{AdvanceMaintenance, CheckUpdate, MaintenanceAction, NodeAction, RecordDrain, RecordInspection},
-    maintenance::record::{Cycle, MaintenanceRequest, Purpose, Step},
+    command::{
+        AdvanceMaintenance, CheckUpdate, MaintenanceAction, MaintenanceMove, NodeAction, RecordDrain, RecordInspection,
+    },
+    maintenance::record::{Cycle, MaintenanceRequest, Position, Purpose, Stage, Step},
 };
 
 use super::plain;
@@ -59,7 +61,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("StartRollout", plain(with_files)),
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
-        ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
+        ("AdvanceMaintenance", plain(advance())),
         ("RecordDrain", drain(Ok(drained))),
         ("RecordDrain-failed", drain(Err("403".into()))),
         (
@@ -67,6 +69,12 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
             plain(RecordInspection { cluster: "c1".into(), started_ms: START_MS, result: Ok(inspection) }),
         ),
     ]
+}
+
+fn advance() -> AdvanceMaintenance {
+    let position = Some(Position { run: 7, stage: Stage::Kubelets, since_ms: START_MS });
+    let next = MaintenanceMove::StartCycle { node: "01node".into(), purpose: Purpose::Update };
+    AdvanceMaintenance { cluster: "c1".into(), position, next }
 }
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
