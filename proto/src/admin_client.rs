@@ -32,6 +32,7 @@ impl AdminClient {
         nodes: node_service_client::NodeServiceClient,
         tokens: token_service_client::TokenServiceClient,
         jobs: job_service_client::JobServiceClient,
+        operations: operation_service_client::OperationServiceClient,
         servers: server_service_client::ServerServiceClient,
         users: user_service_client::UserServiceClient,
         fleet: fleet_service_client::FleetServiceClient,

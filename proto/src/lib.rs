@@ -85,7 +85,8 @@ pub mod admin {
         pub use super::v1::{
             artifact_service_server::ArtifactService, cluster_service_server::ClusterService,
             fleet_service_server::FleetService, job_service_server::JobService, node_service_server::NodeService,
-            server_service_server::ServerService, token_service_server::TokenService, user_service_server::UserService,
+            operation_service_server::OperationService, server_service_server::ServerService,
+            token_service_server::TokenService, user_service_server::UserService,
         };
 
         /// Returns the routes to all services of `server`. The limits are the sizes of one request and
@@ -96,6 +97,7 @@ pub mod admin {
                 + NodeService
                 + TokenService
                 + JobService
+                + OperationService
                 + ServerService
                 + UserService
                 + FleetService
@@ -116,6 +118,7 @@ pub mod admin {
                 node_service_server::NodeServiceServer,
                 token_service_server::TokenServiceServer,
                 job_service_server::JobServiceServer,
+                operation_service_server::OperationServiceServer,
                 server_service_server::ServerServiceServer,
                 user_service_server::UserServiceServer,
                 fleet_service_server::FleetServiceServer,

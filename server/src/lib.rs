@@ -58,6 +58,7 @@ pub mod maintenance;
 pub mod membership;
 pub mod nodes;
 pub mod offline;
+pub mod operations;
 pub mod peers;
 pub mod releases;
 pub mod restore;

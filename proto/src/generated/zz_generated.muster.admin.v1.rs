@@ -136,6 +136,775 @@ pub struct EtcdMember {
     pub version: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListOperationsRequest {
+    /// The cluster's name, ID or unique ID prefix. Empty means all clusters.
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The maximum number of items to return. 0 returns all.
+    #[prost(uint32, tag = "100")]
+    pub page_size: u32,
+    /// The next_page_token of the previous response. The other fields must be unchanged.
+    #[prost(string, tag = "101")]
+    pub page_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OperationList {
+    /// The operations, oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub items: ::prost::alloc::vec::Vec<Operation>,
+    /// The page_token of the next page, which may be empty. Empty if this is the last page.
+    #[prost(string, tag = "100")]
+    pub next_page_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetOperationRequest {
+    /// The operation ID, such as "op-17".
+    #[prost(string, tag = "1")]
+    pub operation: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct OperationRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The operation ID, such as "op-17".
+    #[prost(string, tag = "2")]
+    pub operation: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Operation {
+    /// The ID, such as "op-17". IDs are never reused.
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    /// The kind of work, such as "upgrade" or "reboot". Later releases may add kinds.
+    #[prost(string, tag = "2")]
+    pub r#type: ::prost::alloc::string::String,
+    /// The cluster's name.
+    #[prost(string, tag = "3")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The name of the user who started the operation. Empty if Muster did.
+    #[prost(string, tag = "4")]
+    pub requester: ::prost::alloc::string::String,
+    /// The nodes, sorted by name. Empty for a rollout or a restore, which acts on the whole cluster.
+    #[prost(message, repeated, tag = "5")]
+    pub targets: ::prost::alloc::vec::Vec<operation::Target>,
+    #[prost(message, optional, tag = "6")]
+    pub created: ::core::option::Option<crate::Timestamp>,
+    #[prost(message, optional, tag = "7")]
+    pub ended: ::core::option::Option<crate::Timestamp>,
+    /// Whether the operation has ended. It does not change afterwards.
+    #[prost(bool, tag = "8")]
+    pub done: bool,
+    #[prost(enumeration = "operation::Outcome", tag = "9")]
+    pub outcome: i32,
+    /// A description of the outcome. Empty until the operation is done.
+    #[prost(string, tag = "10")]
+    pub message: ::prost::alloc::string::String,
+    /// The current stage, for display. This and the following fields are empty once it is done.
+    #[prost(string, tag = "11")]
+    pub stage: ::prost::alloc::string::String,
+    /// Messages that describe the first few activities in progress or waiting.
+    #[prost(string, repeated, tag = "12")]
+    pub waits: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The number of failed attempts of the operation's jobs.
+    #[prost(uint32, tag = "13")]
+    pub retries: u32,
+    /// The reason why the operation cannot continue. Empty if it can.
+    #[prost(string, tag = "14")]
+    pub stopped: ::prost::alloc::string::String,
+    /// The suggested command if the operation is stopped.
+    #[prost(string, tag = "15")]
+    pub next: ::prost::alloc::string::String,
+    /// Whether the reason in `stopped` often ends by itself within a minute, as when an agent
+    /// reconnects.
+    #[prost(bool, tag = "16")]
+    pub transient: bool,
+}
+/// Nested message and enum types in `Operation`.
+pub mod operation {
+    /// A node that the operation acts on.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Target {
+        /// The node ID.
+        #[prost(string, tag = "1")]
+        pub node: ::prost::alloc::string::String,
+        #[prost(string, tag = "2")]
+        pub node_name: ::prost::alloc::string::String,
+        #[prost(enumeration = "Outcome", tag = "3")]
+        pub outcome: i32,
+        /// The result, such as "rebooted". Empty while the outcome is Pending.
+        #[prost(string, tag = "4")]
+        pub message: ::prost::alloc::string::String,
+    }
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Outcome {
+        /// The work has not ended. This is never a success.
+        Pending = 0,
+        Succeeded = 1,
+        /// The work ended without completing, or left nodes behind.
+        Failed = 2,
+        Cancelled = 3,
+        /// Muster's own data was restored or rolled back, so the result is unknown.
+        Aborted = 4,
+    }
+    impl Outcome {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Pending => "Pending",
+                Self::Succeeded => "Succeeded",
+                Self::Failed => "Failed",
+                Self::Cancelled => "Cancelled",
+                Self::Aborted => "Aborted",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Pending" => Some(Self::Pending),
+                "Succeeded" => Some(Self::Succeeded),
+                "Failed" => Some(Self::Failed),
+                "Cancelled" => Some(Self::Cancelled),
+                "Aborted" => Some(Self::Aborted),
+                _ => None,
+            }
+        }
+    }
+}
+/// Generated client implementations.
+pub mod operation_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Long-running work on a cluster, such as an upgrade, a reboot or a restore, in the manner of
+    /// google.longrunning. See docs/clusters/operations.md.
+    #[derive(Debug, Clone)]
+    pub struct OperationServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl OperationServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> OperationServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> OperationServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            OperationServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        pub async fn list_operations(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListOperationsRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.OperationService/ListOperations",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.OperationService", "ListOperations"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn get_operation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetOperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::Operation>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.OperationService/GetOperation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.OperationService", "GetOperation"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Sends the operation immediately, after each change, and every few seconds. The last message has
+        /// `done` set. If the stream ends before that, call again.
+        pub async fn watch_operation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetOperationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::Operation>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.OperationService/WatchOperation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.OperationService", "WatchOperation"),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Cancels what the operation has not done yet, and undoes nothing. Fails if the work cannot be
+        /// cancelled at its current stage.
+        pub async fn cancel_operation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::OperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::Operation>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.OperationService/CancelOperation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "muster.admin.v1.OperationService",
+                        "CancelOperation",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Repeats the failed steps of an operation that is not done. Work on a running control plane
+        /// requires an administrator.
+        pub async fn retry_operation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::OperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::Operation>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.OperationService/RetryOperation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.OperationService", "RetryOperation"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod operation_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with OperationServiceServer.
+    #[async_trait]
+    pub trait OperationService: std::marker::Send + std::marker::Sync + 'static {
+        async fn list_operations(
+            &self,
+            request: tonic::Request<super::ListOperationsRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
+        async fn get_operation(
+            &self,
+            request: tonic::Request<super::GetOperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::Operation>, tonic::Status>;
+        /// Server streaming response type for the WatchOperation method.
+        type WatchOperationStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::Operation, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Sends the operation immediately, after each change, and every few seconds. The last message has
+        /// `done` set. If the stream ends before that, call again.
+        async fn watch_operation(
+            &self,
+            request: tonic::Request<super::GetOperationRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::WatchOperationStream>,
+            tonic::Status,
+        >;
+        /// Cancels what the operation has not done yet, and undoes nothing. Fails if the work cannot be
+        /// cancelled at its current stage.
+        async fn cancel_operation(
+            &self,
+            request: tonic::Request<super::OperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::Operation>, tonic::Status>;
+        /// Repeats the failed steps of an operation that is not done. Work on a running control plane
+        /// requires an administrator.
+        async fn retry_operation(
+            &self,
+            request: tonic::Request<super::OperationRequest>,
+        ) -> std::result::Result<tonic::Response<super::Operation>, tonic::Status>;
+    }
+    /// Long-running work on a cluster, such as an upgrade, a reboot or a restore, in the manner of
+    /// google.longrunning. See docs/clusters/operations.md.
+    #[derive(Debug)]
+    pub struct OperationServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> OperationServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for OperationServiceServer<T>
+    where
+        T: OperationService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/muster.admin.v1.OperationService/ListOperations" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListOperationsSvc<T: OperationService>(pub Arc<T>);
+                    impl<
+                        T: OperationService,
+                    > tonic::server::UnaryService<super::ListOperationsRequest>
+                    for ListOperationsSvc<T> {
+                        type Response = super::OperationList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListOperationsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as OperationService>::list_operations(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListOperationsSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.OperationService/GetOperation" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetOperationSvc<T: OperationService>(pub Arc<T>);
+                    impl<
+                        T: OperationService,
+                    > tonic::server::UnaryService<super::GetOperationRequest>
+                    for GetOperationSvc<T> {
+                        type Response = super::Operation;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetOperationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as OperationService>::get_operation(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetOperationSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.OperationService/WatchOperation" => {
+                    #[allow(non_camel_case_types)]
+                    struct WatchOperationSvc<T: OperationService>(pub Arc<T>);
+                    impl<
+                        T: OperationService,
+                    > tonic::server::ServerStreamingService<super::GetOperationRequest>
+                    for WatchOperationSvc<T> {
+                        type Response = super::Operation;
+                        type ResponseStream = T::WatchOperationStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetOperationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as OperationService>::watch_operation(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = WatchOperationSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.OperationService/CancelOperation" => {
+                    #[allow(non_camel_case_types)]
+                    struct CancelOperationSvc<T: OperationService>(pub Arc<T>);
+                    impl<
+                        T: OperationService,
+                    > tonic::server::UnaryService<super::OperationRequest>
+                    for CancelOperationSvc<T> {
+                        type Response = super::Operation;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OperationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as OperationService>::cancel_operation(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelOperationSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.OperationService/RetryOperation" => {
+                    #[allow(non_camel_case_types)]
+                    struct RetryOperationSvc<T: OperationService>(pub Arc<T>);
+                    impl<
+                        T: OperationService,
+                    > tonic::server::UnaryService<super::OperationRequest>
+                    for RetryOperationSvc<T> {
+                        type Response = super::Operation;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OperationRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as OperationService>::retry_operation(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RetryOperationSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for OperationServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "muster.admin.v1.OperationService";
+    impl<T> tonic::server::NamedService for OperationServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateExpiry {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
@@ -447,6 +1216,9 @@ pub struct ApplyClusterResponse {
     /// otherwise they fail the request.
     #[prost(message, optional, tag = "6")]
     pub plan: ::core::option::Option<RolloutPlan>,
+    /// The operation of the rollout that the request started or continued, if any.
+    #[prost(message, repeated, tag = "7")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListClustersRequest {
@@ -885,11 +1657,11 @@ pub mod restore_cluster_request {
         pub facts_revision: u64,
     }
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RestorePlan {
-    /// The ID of the restore. 0 for a dry run.
-    #[prost(uint64, tag = "1")]
-    pub id: u64,
+    /// The operation of the restore. Empty for a dry run.
+    #[prost(message, repeated, tag = "1")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
     #[prost(message, optional, tag = "2")]
     pub snapshot: ::core::option::Option<EtcdSnapshot>,
     /// The name of the node that receives the data.
@@ -1500,8 +2272,7 @@ pub mod cluster_service_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// Starts to restore a cluster from an etcd snapshot. The server verifies the snapshot first, so
-        /// the stream's single message can take minutes. Cluster.restore reports the progress, and
-        /// CancelRollout cancels a restore that has stopped nothing yet. Served by voters only. See
+        /// the stream's single message can take minutes. Served by voters only. See
         /// docs/clusters/restore-etcd.md.
         pub async fn restore_cluster(
             &mut self,
@@ -1560,12 +2331,12 @@ pub mod cluster_service_client {
                 );
             self.inner.server_streaming(req, path, codec).await
         }
-        /// Starts a rolling renewal of the certificates on all control plane nodes. Returns immediately;
-        /// Cluster.control_plane_certificates reports the progress.
+        /// Starts a rolling renewal of the certificates on all control plane nodes. Returns its
+        /// operation immediately.
         pub async fn renew_certificates(
             &mut self,
             request: impl tonic::IntoRequest<super::RenewCertificatesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -1617,11 +2388,12 @@ pub mod cluster_service_client {
             self.inner.server_streaming(req, path, codec).await
         }
         /// Starts a Kubernetes upgrade. Requires a plan without blockers from the last 15 minutes. Returns
-        /// immediately; Cluster.maintenance reports the progress. See docs/clusters/upgrade-kubernetes.md.
+        /// its operation immediately, or none if the cluster already runs the version. See
+        /// docs/clusters/upgrade-kubernetes.md.
         pub async fn upgrade_cluster(
             &mut self,
             request: impl tonic::IntoRequest<super::UpgradeClusterRequest>,
-        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -1689,30 +2461,6 @@ pub mod cluster_service_client {
                         "muster.admin.v1.ClusterService",
                         "ResumeMaintenance",
                     ),
-                );
-            self.inner.unary(req, path, codec).await
-        }
-        /// Cancels a cluster's rollout. Each node keeps the version and configuration that it runs.
-        pub async fn cancel_rollout(
-            &mut self,
-            request: impl tonic::IntoRequest<super::MaintenanceRequest>,
-        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::codec::SmallBuffers::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.ClusterService/CancelRollout",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(
-                    GrpcMethod::new("muster.admin.v1.ClusterService", "CancelRollout"),
                 );
             self.inner.unary(req, path, codec).await
         }
@@ -1848,8 +2596,7 @@ pub mod cluster_service_server {
             + std::marker::Send
             + 'static;
         /// Starts to restore a cluster from an etcd snapshot. The server verifies the snapshot first, so
-        /// the stream's single message can take minutes. Cluster.restore reports the progress, and
-        /// CancelRollout cancels a restore that has stopped nothing yet. Served by voters only. See
+        /// the stream's single message can take minutes. Served by voters only. See
         /// docs/clusters/restore-etcd.md.
         async fn restore_cluster(
             &self,
@@ -1873,12 +2620,12 @@ pub mod cluster_service_server {
             tonic::Response<Self::ExportEtcdSnapshotStream>,
             tonic::Status,
         >;
-        /// Starts a rolling renewal of the certificates on all control plane nodes. Returns immediately;
-        /// Cluster.control_plane_certificates reports the progress.
+        /// Starts a rolling renewal of the certificates on all control plane nodes. Returns its
+        /// operation immediately.
         async fn renew_certificates(
             &self,
             request: tonic::Request<super::RenewCertificatesRequest>,
-        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
         /// Server streaming response type for the PlanUpgrade method.
         type PlanUpgradeStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::RolloutPlan, tonic::Status>,
@@ -1895,11 +2642,12 @@ pub mod cluster_service_server {
             tonic::Status,
         >;
         /// Starts a Kubernetes upgrade. Requires a plan without blockers from the last 15 minutes. Returns
-        /// immediately; Cluster.maintenance reports the progress. See docs/clusters/upgrade-kubernetes.md.
+        /// its operation immediately, or none if the cluster already runs the version. See
+        /// docs/clusters/upgrade-kubernetes.md.
         async fn upgrade_cluster(
             &self,
             request: tonic::Request<super::UpgradeClusterRequest>,
-        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
         /// Pauses a cluster's upgrades, reboots and drains. Those in progress run to completion.
         async fn pause_maintenance(
             &self,
@@ -1907,11 +2655,6 @@ pub mod cluster_service_server {
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
         /// Resumes a cluster's upgrades, reboots and drains.
         async fn resume_maintenance(
-            &self,
-            request: tonic::Request<super::MaintenanceRequest>,
-        ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
-        /// Cancels a cluster's rollout. Each node keeps the version and configuration that it runs.
-        async fn cancel_rollout(
             &self,
             request: tonic::Request<super::MaintenanceRequest>,
         ) -> std::result::Result<tonic::Response<super::Cluster>, tonic::Status>;
@@ -2525,7 +3268,7 @@ pub mod cluster_service_server {
                         T: ClusterService,
                     > tonic::server::UnaryService<super::RenewCertificatesRequest>
                     for RenewCertificatesSvc<T> {
-                        type Response = super::Cluster;
+                        type Response = super::OperationList;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
@@ -2617,7 +3360,7 @@ pub mod cluster_service_server {
                         T: ClusterService,
                     > tonic::server::UnaryService<super::UpgradeClusterRequest>
                     for UpgradeClusterSvc<T> {
-                        type Response = super::Cluster;
+                        type Response = super::OperationList;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,
@@ -2733,51 +3476,6 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ResumeMaintenanceSvc(inner);
-                        let codec = crate::codec::BoundedRequests::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/muster.admin.v1.ClusterService/CancelRollout" => {
-                    #[allow(non_camel_case_types)]
-                    struct CancelRolloutSvc<T: ClusterService>(pub Arc<T>);
-                    impl<
-                        T: ClusterService,
-                    > tonic::server::UnaryService<super::MaintenanceRequest>
-                    for CancelRolloutSvc<T> {
-                        type Response = super::Cluster;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MaintenanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as ClusterService>::cancel_rollout(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CancelRolloutSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -2992,8 +3690,6 @@ pub mod maintain_nodes_request {
         }
     }
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct MaintainNodesResponse {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeMaintenance {
     /// One of update, reboot, drain or remove.
@@ -3642,6 +4338,9 @@ pub struct RemoveNodesResponse {
     /// The nodes after the request. A node that is already gone is shown as it was before.
     #[prost(message, repeated, tag = "4")]
     pub nodes: ::prost::alloc::vec::Vec<Node>,
+    /// The removal in each cluster that has some of the members, and the join of any replacement.
+    #[prost(message, repeated, tag = "5")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemovePendingNodesRequest {
@@ -4039,15 +4738,12 @@ pub mod node_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
-        /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
+        /// for all nodes or for none. Returns the operations immediately; Skip and Retry start none. See
         /// docs/clusters/drain-reboot.md.
         pub async fn maintain_nodes(
             &mut self,
             request: impl tonic::IntoRequest<super::MaintainNodesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MaintainNodesResponse>,
-            tonic::Status,
-        > {
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
             self.inner
                 .ready()
                 .await
@@ -4172,15 +4868,12 @@ pub mod node_service_server {
             request: tonic::Request<super::WipeDiskRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
         /// Drains, reboots or uncordons nodes, or excludes them from an upgrade. The request is accepted
-        /// for all nodes or for none. Returns immediately; Node.maintenance reports the progress. See
+        /// for all nodes or for none. Returns the operations immediately; Skip and Retry start none. See
         /// docs/clusters/drain-reboot.md.
         async fn maintain_nodes(
             &self,
             request: tonic::Request<super::MaintainNodesRequest>,
-        ) -> std::result::Result<
-            tonic::Response<super::MaintainNodesResponse>,
-            tonic::Status,
-        >;
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
         /// Server streaming response type for the FollowLogs method.
         type FollowLogsStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::LogLine, tonic::Status>,
@@ -4805,7 +5498,7 @@ pub mod node_service_server {
                         T: NodeService,
                     > tonic::server::UnaryService<super::MaintainNodesRequest>
                     for MaintainNodesSvc<T> {
-                        type Response = super::MaintainNodesResponse;
+                        type Response = super::OperationList;
                         type Future = BoxFuture<
                             tonic::Response<Self::Response>,
                             tonic::Status,

@@ -307,6 +307,10 @@ pub struct Pool {
     /// The operating system and the node software that the agent installs before a join.
     #[prost(message, optional, tag = "20")]
     pub install: ::core::option::Option<Install>,
+    /// The number of workers whose update may fail, after the pool's canary has passed, before the
+    /// rollout stops.
+    #[prost(uint32, tag = "21")]
+    pub max_failed: u32,
 }
 /// Selects machines by the hardware details that they report, such as a serial number or MAC
 /// address. A machine must match every field that is set.

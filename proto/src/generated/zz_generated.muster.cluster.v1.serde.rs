@@ -1818,6 +1818,9 @@ impl serde::Serialize for Pool {
         if self.install.is_some() {
             len += 1;
         }
+        if self.max_failed != 0 {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Pool", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -1879,6 +1882,9 @@ impl serde::Serialize for Pool {
         if let Some(v) = self.install.as_ref() {
             struct_ser.serialize_field("install", v)?;
         }
+        if self.max_failed != 0 {
+            struct_ser.serialize_field("maxFailed", &self.max_failed)?;
+        }
         struct_ser.end()
     }
 }
@@ -1914,6 +1920,8 @@ impl<'de> serde::Deserialize<'de> for Pool {
             "unsafe_skip_ca_verification",
             "unsafeSkipCAVerification",
             "install",
+            "max_failed",
+            "maxFailed",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1938,6 +1946,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             Taints,
             UnsafeSkipCaVerification,
             Install,
+            MaxFailed,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1979,6 +1988,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             "taints" => Ok(GeneratedField::Taints),
                             "unsafeSkipCAVerification" | "unsafe_skip_ca_verification" => Ok(GeneratedField::UnsafeSkipCaVerification),
                             "install" => Ok(GeneratedField::Install),
+                            "maxFailed" | "max_failed" => Ok(GeneratedField::MaxFailed),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2018,6 +2028,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                 let mut taints__ = None;
                 let mut unsafe_skip_ca_verification__ = None;
                 let mut install__ = None;
+                let mut max_failed__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -2144,6 +2155,14 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             }
                             install__ = map_.next_value()?;
                         }
+                        GeneratedField::MaxFailed => {
+                            if max_failed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maxFailed"));
+                            }
+                            max_failed__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(Pool {
@@ -2167,6 +2186,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                     taints: taints__.unwrap_or_default(),
                     unsafe_skip_ca_verification: unsafe_skip_ca_verification__.unwrap_or_default(),
                     install: install__,
+                    max_failed: max_failed__.unwrap_or_default(),
                 })
             }
         }

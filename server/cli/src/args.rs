@@ -33,6 +33,7 @@ pub use crate::maintenance::args::{DrainArgs, DrainOptionArgs, MaintainedNodes, 
 pub use crate::node::args::{
     ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs, RetryArgs,
 };
+pub use crate::operation::OperationCommand;
 pub use crate::os_image::OsImageCommand;
 pub use crate::server::args::{
     AddUserArgs, ApproveServerArgs, CaCommand, CreateServerTokenArgs, FinishCaRotationArgs, FinishServerUpgradeArgs,
@@ -201,6 +202,9 @@ pub enum Command {
     /// Submit, list and cancel jobs on joined nodes
     #[command(subcommand)]
     Job(JobCommand),
+    /// List, follow, cancel and retry upgrades, reboots and other long-running work
+    #[command(subcommand)]
+    Operation(OperationCommand),
     /// List maintenance locks, or force-release one
     #[command(subcommand)]
     Lock(LockCommand),

@@ -68,8 +68,8 @@ pub(super) async fn run(
         ClusterCommand::Export { name } => gitops::export(name.as_deref().or(chosen), session, console).await?,
         ClusterCommand::Credentials(args) => import::replace_credentials(&args, session, console).await?,
         ClusterCommand::Rbac { name, link } => rbac::run(&name, link.as_ref(), session, console).await?,
-        ClusterCommand::Renew { name, force } => {
-            certificate_renewal::run(name.as_deref().or(chosen), force, session, console).await?
+        ClusterCommand::Renew { name, force, no_wait } => {
+            certificate_renewal::run(name.as_deref().or(chosen), (force, no_wait), session, console).await?
         }
         ClusterCommand::Upgrade(args) => Box::pin(rollout::upgrade(&args, chosen, session, console)).await?,
         ClusterCommand::Cancel { name, yes } => {
@@ -127,7 +127,7 @@ fn print_new_cluster(cluster: &Cluster, outcome: &str, console: &mut Console) ->
 }
 
 /// Prints the cluster's warnings. JSON and YAML output already include them.
-pub(crate) fn warn(cluster: &Cluster, console: &mut Console) {
+fn warn(cluster: &Cluster, console: &mut Console) {
     if console.is_human_readable() {
         cluster.warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     }

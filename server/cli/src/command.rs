@@ -44,7 +44,7 @@ use crate::{
     context::command,
     etcd,
     job::{self, lock},
-    kubeconfig, node, os_image, server, snippet, token,
+    kubeconfig, node, operation, os_image, server, snippet, token,
 };
 
 /// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
@@ -179,6 +179,9 @@ pub(crate) async fn call(
         Command::Server(command) => server::run(command, session, console).await,
         Command::Etcd(command) => etcd::run(command, session, cluster, console).await,
         Command::Job(command) => job::run(command, session, cluster, console).await,
+        Command::Operation(command) => {
+            Box::pin(operation::run(command, session, cluster, console)).await.map(|()| Exit::Done)
+        }
         Command::Lock(LockCommand::List) => get::run(&GetArgs::all(Kind::Locks), session, cluster, console).await,
         Command::Lock(LockCommand::Release(args)) => lock::free(&args, session, cluster, console).await,
         Command::Seal(command) => seal::run(command, session, console).await,

@@ -50,6 +50,7 @@ mod maintenance;
 pub mod muster_token;
 mod new_file;
 mod node;
+mod operation;
 mod os_image;
 mod server;
 mod show;

@@ -5,9 +5,7 @@ mod event;
 mod fields;
 mod status;
 
-pub(super) use crate::certificate_renewal::output::{
-    certificate_rows, certificates_until, control_plane_rows, renewal,
-};
+pub(super) use crate::certificate_renewal::output::{certificate_rows, certificates_until, control_plane_rows};
 pub(super) use crate::cluster::output::condition::{
     condition_summary, find_condition, health, is_failing, is_healthy, is_rolling_out, unhealthy,
 };

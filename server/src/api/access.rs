@@ -49,7 +49,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (CLUSTERS, Viewer, Own, "ListClusters ApplyCluster IssueClusterCertificate"),
     (CLUSTERS, Admin, Own, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
     (CLUSTERS, Admin, Own, "TakeEtcdSnapshot ExportEtcdSnapshot PinEtcdSnapshot RestoreCluster AcceptEtcdData"),
-    (CLUSTERS, Admin, Own, "PlanUpgrade UpgradeCluster PauseMaintenance ResumeMaintenance CancelRollout"),
+    (CLUSTERS, Admin, Own, "PlanUpgrade UpgradeCluster PauseMaintenance ResumeMaintenance"),
     (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
     (NODES, Viewer, Own, "ListNodes FollowLogs"),
     (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
@@ -61,6 +61,10 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     // Some job kinds require a higher role.
     (JOBS, Approver, Own, "SubmitJob CancelJob"),
     (JOBS, Admin, Own, "ReleaseLock"),
+    (OPERATIONS, Viewer, Own, "ListOperations GetOperation WatchOperation"),
+    // Work on a running control plane requires an administrator.
+    (OPERATIONS, Approver, Own, "RetryOperation"),
+    (OPERATIONS, Admin, Own, "CancelOperation"),
     (SERVERS, Viewer, Fleet, "ListServers"),
     (SERVERS, Admin, Fleet, "ApproveServer PromoteServer RemoveServer TransferLeader"),
     (SERVERS, Admin, Fleet, "FinishServerUpgrade TakeRaftSnapshot"),
@@ -81,13 +85,14 @@ const CLUSTERS: &str = "muster.admin.v1.ClusterService";
 const NODES: &str = "muster.admin.v1.NodeService";
 const TOKENS: &str = "muster.admin.v1.TokenService";
 const JOBS: &str = "muster.admin.v1.JobService";
+const OPERATIONS: &str = "muster.admin.v1.OperationService";
 const SERVERS: &str = "muster.admin.v1.ServerService";
 const USERS: &str = "muster.admin.v1.UserService";
 const FLEET: &str = "muster.admin.v1.FleetService";
 const ARTIFACTS: &str = "muster.admin.v1.ArtifactService";
 
 /// The services of the admin API.
-pub const ADMIN_SERVICES: [&str; 8] = [CLUSTERS, NODES, TOKENS, JOBS, SERVERS, USERS, FLEET, ARTIFACTS];
+pub const ADMIN_SERVICES: [&str; 9] = [CLUSTERS, NODES, TOKENS, JOBS, OPERATIONS, SERVERS, USERS, FLEET, ARTIFACTS];
 
 /// The access rule of one RPC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -29,7 +29,7 @@ use crate::{
         self,
         api::{approval, logs},
     },
-    servers,
+    operations, servers,
     users::{self, api::cluster_access},
 };
 use confine::confine;
@@ -86,7 +86,7 @@ muster_proto::impl_service!(
             cluster_access::issue(&self.server, confine(&self.server, request)?).await
         }
 
-        async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
+        async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<OperationList> {
             certificate_renewal::api::renew(&self.server, confine(&self.server, request)?).await
         }
 
@@ -104,7 +104,7 @@ muster_proto::impl_service!(
             maintenance::api::plan(&self.server, confine(&self.server, request)?)
         }
 
-        async fn upgrade_cluster(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
+        async fn upgrade_cluster(&self, request: Request<UpgradeClusterRequest>) -> RpcResult<OperationList> {
             maintenance::api::upgrade(&self.server, confine(&self.server, request)?).await
         }
 
@@ -122,15 +122,6 @@ muster_proto::impl_service!(
                 &self.server,
                 confine(&self.server, request)?,
                 muster_state::command::MaintenanceAction::Resume,
-            )
-            .await
-        }
-
-        async fn cancel_rollout(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-            maintenance::api::control(
-                &self.server,
-                confine(&self.server, request)?,
-                muster_state::command::MaintenanceAction::CancelRollout,
             )
             .await
         }
@@ -207,7 +198,7 @@ muster_proto::impl_service!(
             nodes::api::decide(&self.server, confine(&self.server, request)?, NodeOperation::Unlock).await
         }
 
-        async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
+        async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<OperationList> {
             maintenance::api::nodes(&self.server, confine(&self.server, request)?).await
         }
 
@@ -303,6 +294,33 @@ muster_proto::impl_service!(
 
         async fn cancel_job(&self, request: Request<CancelJobRequest>) -> RpcResult<Job> {
             jobs::api::cancel(&self.server, confine(&self.server, request)?).await
+        }
+    }
+);
+
+muster_proto::impl_service!(
+    /// Long-running work. The handlers resolve an ID within the caller's clusters.
+    impl OperationService for Admin {
+        type WatchOperationStream = ResponseStream<Operation>;
+
+        async fn list_operations(&self, request: Request<ListOperationsRequest>) -> RpcResult<OperationList> {
+            operations::api::list(&self.server, confine(&self.server, request)?)
+        }
+
+        async fn get_operation(&self, request: Request<GetOperationRequest>) -> RpcResult<Operation> {
+            operations::api::get(&self.server, request).await
+        }
+
+        async fn watch_operation(&self, request: Request<GetOperationRequest>) -> RpcResult<ResponseStream<Operation>> {
+            operations::api::watch(&self.server, request).await
+        }
+
+        async fn cancel_operation(&self, request: Request<OperationRequest>) -> RpcResult<Operation> {
+            operations::api::cancel(&self.server, request).await
+        }
+
+        async fn retry_operation(&self, request: Request<OperationRequest>) -> RpcResult<Operation> {
+            operations::api::retry(&self.server, request).await
         }
     }
 );

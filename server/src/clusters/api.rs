@@ -101,6 +101,7 @@ pub(crate) async fn apply(
     };
     let manifests = validate_manifests(files).await.map_err(operation_status)?;
     let mut applied = Box::pin(apply::run(server, request.clone(), params)).await.map_err(operation_status)?;
+    let operations = crate::operations::api::requested(server, &request);
     if let Some(manifests) = manifests {
         let manifests = if is_preview { manifests.compared_by_name() } else { manifests };
         apply::manifests(server, request, manifests, &mut applied, body.dry_run).await.map_err(operation_status)?;
@@ -121,6 +122,7 @@ pub(crate) async fn apply(
         notes,
         live_tokens,
         plan,
+        operations,
     }))
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use muster_cluster::release::Release;
 use muster_proto::admin::v1::{
-    Cluster, MaintainNodesRequest, MaintainNodesResponse, MaintenanceRequest, RolloutOptions as WireOptions,
-    RolloutPlan, UpgradeClusterRequest, UpgradeRelease, maintain_nodes_request::Action, rollout_plan::Step,
+    Cluster, MaintainNodesRequest, MaintenanceRequest, OperationList, RolloutOptions as WireOptions, RolloutPlan,
+    UpgradeClusterRequest, UpgradeRelease, maintain_nodes_request::Action, rollout_plan::Step,
 };
 use muster_state::{
     ClusterId, State,
@@ -21,11 +21,11 @@ use crate::api::admin::{
     resolve,
     stream::{self, ResponseStream},
 };
-use crate::clusters;
 use crate::{
     api::status::{operation_status, propose_status},
     context::{OperationError, Server},
 };
+use crate::{clusters, operations};
 
 pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
     server.keys().map_err(|error| operation_status(error.into()))?;
@@ -45,25 +45,22 @@ pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> 
     }))
 }
 
-pub(crate) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
+pub(crate) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<OperationList> {
     let (request, body) = read_mutation(server, request)?;
     let upgrade_command = parse(server, body)?;
     let (id, plan) = (upgrade_command.cluster.clone(), build_plan(server, &upgrade_command)?);
     let runs = server.store.read(|state| state.clusters.get(&id).is_some_and(|it| upgrade_command.is_running(it)));
     if plan.unchanged && !runs {
-        return cluster_response(server, &id);
+        return Ok(operations::api::response(server, &request));
     } else if !plan.blockers.is_empty() {
         return Err(operation_status(OperationError::FailedPrecondition(plan.blockers.join("; "))));
     }
-    server
-        .store
-        .propose_for(request, StartRollout { from: plan.from, ..upgrade_command })
-        .await
-        .map_err(propose_status)?;
-    cluster_response(server, &id)
+    let command = StartRollout { from: plan.from, ..upgrade_command };
+    server.store.propose_for(request.clone(), command).await.map_err(propose_status)?;
+    Ok(operations::api::response(server, &request))
 }
 
-/// Pauses or resumes a cluster's maintenance, or cancels its rollout.
+/// Pauses or resumes a cluster's maintenance.
 pub(crate) async fn control(
     server: &Server,
     request: Request<MaintenanceRequest>,
@@ -79,7 +76,7 @@ pub(crate) async fn control(
     cluster_response(server, &id)
 }
 
-pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
+pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest>) -> RpcResult<OperationList> {
     let (request, body) = read_mutation(server, request)?;
     let action = match body.action() {
         Action::Drain => NodeAction::Drain,
@@ -93,8 +90,8 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
     let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(operation_status)?;
     let drain = super::wire::parse_drain_options(body.drain).map_err(operation_status)?;
     let command = MaintainNodes { nodes, action, drain, now: body.now };
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
-    Ok(Response::new(MaintainNodesResponse {}))
+    server.store.propose_for(request.clone(), command).await.map_err(propose_status)?;
+    Ok(operations::api::response(server, &request))
 }
 
 fn unknown_action() -> Status {

@@ -58,9 +58,8 @@ async fn run(
     if body.dry_run {
         return Ok(plan);
     }
-    server.store.propose_for(request, command).await?;
-    let started = server.store.read(|state| Some(state.clusters.get(&id)?.restore.as_ref()?.target.id));
-    Ok(RestorePlan { id: started.unwrap_or_default(), ..plan })
+    server.store.propose_for(request.clone(), command).await?;
+    Ok(RestorePlan { operations: crate::operations::api::requested(server, &request), ..plan })
 }
 
 fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, OperationError> {

@@ -47,7 +47,7 @@ pub(super) fn plan(state: &State, cluster: &Cluster, snapshot: &Snapshot, unreac
         names
     };
     RestorePlan {
-        id: 0,
+        operations: Vec::new(),
         snapshot: Some(etcd_backup::wire::render(state, snapshot)),
         node_name: target.and_then(|id| state.nodes.get(id)).map(Node::label).unwrap_or_default(),
         stopped: sorted(&mut state.old_control_planes(cluster)),

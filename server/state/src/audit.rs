@@ -82,6 +82,8 @@ impl Action {
             Command::WipeDisk(it) => it.describe(&node(&it.node)),
             Command::SubmitJob(it) => msg::job_for_node(&it.kind, &it.argument, &node(&it.node)),
             Command::CancelJob(it) => it.job.to_message(),
+            Command::CancelOperation(it) => crate::operation::commands::describe(state, it.operation)?,
+            Command::RetryOperation(it) => crate::operation::commands::describe(state, it.operation)?,
             Command::RenewCertificates(it) => {
                 msg::cluster_with_options(&cluster(&it.cluster), &it.force.then(msg::forced))
             }

@@ -4,6 +4,7 @@
 
 pub(crate) mod commands;
 pub(crate) mod messages;
+pub(crate) mod operation;
 
 use muster_cluster::{
     JobArgument,

@@ -187,6 +187,8 @@ commands! {
     Report: Changes -> (),
     SubmitJob: Changes -> u64,
     CancelJob: Spares -> (),
+    CancelOperation: Spares -> (),
+    RetryOperation: Changes -> (),
     RenewCertificates: Changes -> (),
     RecordLabels: Changes -> (),
     RecordDriftCheck: Changes -> (),
@@ -359,6 +361,7 @@ pub use crate::nodes::commands::RemoveNode;
 pub use crate::nodes::commands::RetryNode;
 pub use crate::nodes::commands::UnlockNode;
 pub use crate::nodes::commands::record_hello::RecordHello;
+pub use crate::operation::commands::{CancelOperation, RetryOperation};
 pub use crate::removal::RemovalStep;
 pub use crate::removal::commands::{RecordNodeDeletion, RemovalPlan, StartRemoval};
 pub use crate::restore::commands::{AdvanceRestore, RestoreCluster, RestoreMachine};

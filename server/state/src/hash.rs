@@ -19,7 +19,7 @@ impl State {
     /// same on all replicas whose states are equal.
     pub fn hash_changed(&self, changes: &BTreeSet<Change>, hash: &mut Sha256) {
         let counters = (self.version, self.now_ms, self.last_event, self.last_job, self.last_server, self.audit.head);
-        add(hash, &counters);
+        add(hash, &(counters, self.last_operation));
         for change in changes {
             match change {
                 Change::Node(id) => add(hash, &self.nodes.get(id).map(computed_fields)),
@@ -43,6 +43,7 @@ impl State {
         add_part(hash, part, &self.clusters);
         add_part(hash, part, &self.nodes);
         add_part(hash, part, &self.removed_nodes);
+        add_part(hash, part, self.operations.values().flatten());
         add_part(hash, part, &self.enrolment_tokens);
         add_part(hash, part, &self.bootstrap_tokens);
         add_part(hash, part, &self.servers);

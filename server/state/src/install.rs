@@ -8,6 +8,7 @@
 pub(crate) mod commands;
 mod etcd_guard;
 pub(crate) mod messages;
+pub(crate) mod operation;
 pub mod record;
 mod software;
 

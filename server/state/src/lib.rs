@@ -59,6 +59,7 @@ pub mod limits;
 pub mod maintenance;
 pub mod message;
 pub mod nodes;
+pub mod operation;
 pub mod phase;
 mod reason;
 pub mod record;

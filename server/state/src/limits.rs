@@ -104,6 +104,13 @@ pub const REPLY_KEPT_MS: u64 = 3600 * 1000;
 pub const TIMELINE_MAX: usize = 128;
 /// The number of finished jobs kept per node, for `muster job list`.
 pub const ENDED_JOBS_KEPT: usize = 16;
+/// The number of ended operations that a cluster retains of its users, and also of Muster itself.
+pub const OPERATIONS_KEPT: usize = 64;
+/// The number of targets in a cluster's newer ended operations at which older ones are evicted early.
+/// This many take about 1 MiB.
+pub const OPERATION_TARGETS_KEPT: usize = 8_000;
+/// The number of targets at which Muster opens another operation instead of adding to one.
+pub(crate) const SHARED_TARGETS_MAX: usize = 1_000;
 /// The maximum number of unfinished user-requested jobs per node. The agent runs one at a time.
 pub const OPEN_ORDERS_MAX: usize = 8;
 /// How long a user-requested job waits for a disconnected node before it is cancelled: 1 hour. This

@@ -17,6 +17,7 @@ mod cordons;
 mod gates;
 pub(crate) mod messages;
 mod observe;
+pub(crate) mod operation;
 pub mod passes;
 mod planner;
 pub mod probe;

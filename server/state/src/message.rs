@@ -93,6 +93,7 @@ pub(crate) mod msg {
         join::messages::*,
         maintenance::messages::*,
         nodes::messages::*,
+        operation::messages::*,
         removal::messages::*,
         restore::messages::*,
         servers::messages::*,
@@ -122,6 +123,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         join::messages::render,
         maintenance::messages::render,
         nodes::messages::render,
+        crate::operation::messages::render,
         crate::removal::messages::render,
         crate::restore::messages::render,
         servers::messages::render,
@@ -258,6 +260,7 @@ macro_rules! data {
 data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
 data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, Role);
 data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
+data!("{}": crate::operation::Kind);
 data!("{:?}": LinkCondition, UserRole);
 
 #[cfg(test)]

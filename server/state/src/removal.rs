@@ -8,6 +8,7 @@
 mod checks;
 pub(crate) mod commands;
 pub(crate) mod messages;
+pub(crate) mod operation;
 pub mod record;
 
 use muster_cluster::job::{JobArgument, RemovalMode};
@@ -257,6 +258,7 @@ impl State {
         // No Node is left that a later machine with this name would have to uncordon.
         node.maintenance.cycle = None;
         let Some((removal, place)) = node.maintenance.removal.take().zip(node.placement().cloned()) else { return };
+        self.complete_target(crate::operation::Kind::Removal, &place.cluster, id, msg::target_removed());
         remove(self, id, removal.reason);
         if let Some(approval) = removal.replacement.and_then(|replacement| replacement.approval) {
             // The key identifies the machine. Facts such as its addresses may have changed since.

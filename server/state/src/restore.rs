@@ -8,6 +8,7 @@
 
 pub(crate) mod commands;
 pub(crate) mod messages;
+pub(crate) mod operation;
 pub mod record;
 mod stages;
 

@@ -18,7 +18,7 @@ use crate::{
     planted::{Bug, is_planted},
     record::{
         ApprovalStatus, AuditLog, BootstrapToken, BootstrapTokenState, Cluster, Comparison, EnrolmentToken, Event,
-        Fleet, Node, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStatus, ServerToken, User,
+        Fleet, Node, Operation, PhaseEntry, RemovedNode, Rollback, ServerRecord, ServerStatus, ServerToken, User,
     },
     size_limit::StateSize,
     version::Version,
@@ -69,6 +69,9 @@ pub(crate) struct StoredReply {
     pub(crate) digest: Digest,
     pub(crate) at_ms: u64,
     pub(crate) reply: Result<Reply, Refusal>,
+    /// The numbers of the operations that the command started or continued.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub(crate) operations: BTreeSet<u64>,
 }
 
 /// The complete replicated state of a fleet.
@@ -119,6 +122,12 @@ pub struct State {
     pub bootstrap_tokens: BTreeMap<TokenId, BootstrapToken>,
     /// The last job number that was assigned. The jobs themselves are stored in their nodes.
     pub last_job: u64,
+    /// The open and the retained operations of each cluster, sorted by number.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub operations: BTreeMap<ClusterId, Vec<Operation>>,
+    /// The last operation number that was assigned.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub last_operation: u64,
     /// Muster's own servers, by ID.
     pub servers: BTreeMap<u64, ServerRecord>,
     /// The highest server ID that was ever assigned. IDs are never reused.
@@ -150,6 +159,9 @@ pub struct State {
     pub(crate) event_budget: crate::event_budget::EventBudget,
     #[serde(skip)]
     pub(crate) changes: Vec<Change>,
+    /// The numbers of the operations that the current command has started or continued.
+    #[serde(skip)]
+    pub(crate) requested: BTreeSet<u64>,
 }
 
 /// The context in which a command is applied.
@@ -175,6 +187,7 @@ impl State {
             None => self.execute(None, envelope.command, context),
             Some(request) => self.apply_once(request, envelope.command, context),
         };
+        self.requested.clear();
         self.notify_virtual_ip_peers();
         Applied { reply, changes: std::mem::take(&mut self.changes) }
     }
@@ -197,7 +210,8 @@ impl State {
         let name = command.name().to_owned();
         let reply = self.execute(Some(&request), command, context);
         self.replies_by_age.insert((self.now_ms, key.clone()));
-        let stored = StoredReply { command: name, digest: request.digest, at_ms: self.now_ms, reply: reply.clone() };
+        let (digest, operations) = (request.digest, std::mem::take(&mut self.requested));
+        let stored = StoredReply { command: name, digest, at_ms: self.now_ms, reply: reply.clone(), operations };
         self.replies.insert(key, stored);
         reply
     }
@@ -210,8 +224,10 @@ impl State {
         self.check_size_limit(&command, context)?;
         let (bytes, action) = (crate::size_limit::bytes_of(&command), Action::for_command(self, request, &command));
         let made = crate::users::grants::created_by_command(request, &command);
+        let last_operation = self.last_operation;
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
+            self.settle_operations(request, last_operation);
             if let Some((user, made)) = made {
                 self.record_grants(&user, made);
             }
@@ -263,7 +279,9 @@ impl State {
     pub fn apply_command<V: TypedCommand>(&mut self, now_ms: u64, command: V) -> Result<V::Reply, Refusal> {
         self.now_ms = self.now_ms.max(now_ms);
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
+        self.settle_operations(None, self.last_operation);
         self.changes.clear();
+        self.requested.clear();
         reply
     }
 

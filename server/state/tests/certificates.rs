@@ -154,3 +154,20 @@ fn clock_skew_blocks_certificate_renewal() {
     world.done(ahead);
     assert!(matches!(hindrance(&world, &one), Some(Blocker::Unable(_, why)) if why.to_string().contains("clock")));
 }
+
+#[test]
+fn renewal_operation_ends_when_every_control_plane_has_new_certificates() {
+    use crate::operations::{newest, outcome, retry};
+    let (mut world, kind) = (formed(), muster_state::operation::Kind::CertificateRenewal);
+    world.done(ask(false));
+    let number = world.done(renew(&planes()[0]));
+    end(&mut world, number, failed("no space"));
+    world.done(retry(&world, kind));
+    for node in planes() {
+        assert_eq!(outcome(&world, kind), "open");
+        let number = world.done(renew(&node));
+        report_certificates(&mut world, &node, 365, &[]);
+        end(&mut world, number, done(None));
+    }
+    assert_eq!((outcome(&world, kind).as_str(), newest(&world, kind).number), ("Succeeded", 1));
+}

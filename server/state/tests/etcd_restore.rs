@@ -499,3 +499,24 @@ fn action_for_another_restore_or_stage_is_refused() {
     assert!(world.apply(AdvanceRestore { stage: RestoreStage::Stop, ..current.clone() }).is_err());
     world.done(current);
 }
+
+#[test]
+fn restore_operation_reports_an_abort_and_fails_the_reboot_that_it_ends() {
+    use crate::operations::{assert_failed, cancel, outcome};
+    use muster_state::{command::NodeAction, operation::Kind};
+    let mut world = with_snapshot();
+    world.done(crate::maintenance::ask(NodeAction::Reboot, &id(4)));
+    world.done(restore(&[]));
+    world.done(cancel(&world, Kind::Restore));
+    assert_eq!((outcome(&world, Kind::Restore).as_str(), record(&world).stage), ("Cancelled", RestoreStage::Aborted));
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::failed("truncated"));
+    assert_failed(&world, Kind::Restore, "truncated");
+    assert_eq!(outcome(&world, Kind::Reboot), "open");
+
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    assert_failed(&world, Kind::Reboot, "a restore");
+    assert!(world.apply(cancel(&world, Kind::Restore)).is_err());
+    assert_eq!(outcome(&world, Kind::Restore), "open");
+}

@@ -277,3 +277,22 @@ fn open_job_is_replaced_when_its_settings_are_withdrawn() {
     world.set_install(&software(SoftwareSource::Packages));
     assert!(!world.install_target(&node).replace_runtime_config);
 }
+
+#[test]
+fn install_operation_succeeds_after_the_last_job_and_fails_if_its_node_is_forgotten() {
+    use crate::operations::{self, assert_failed, newest, outcome};
+    let (mut world, node) = with_worker(&os());
+    let kind = muster_state::operation::Kind::Install;
+    world.done(add(os_image("debian")));
+    world.end_install(&node, failed("no disk"));
+    assert!(world.state.target_status(newest(&world, kind), world.node(&node)).unwrap().1);
+    world.done(operations::retry(&world, kind));
+    world.end_install(&node, done(None));
+    assert_eq!(outcome(&world, kind), "open", "the machine still runs from memory");
+    world.boot(&node, on_disk(9), "from-disk");
+    assert_eq!(outcome(&world, kind), "Succeeded");
+
+    let other = world.boot_with_new_keys(10, 10, false);
+    world.done(forget(&other));
+    assert_failed(&world, kind, "its record was dropped");
+}

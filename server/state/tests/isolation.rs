@@ -3,10 +3,10 @@
 use muster_state::{
     Command, CommandEnvelope, JobId, NodeId, Reason, Refusal, Reply, Request, State,
     command::{
-        AcceptEtcdData, AdoptNode, ApproveNode, CancelJob, ControlMaintenance, DeleteCluster, DenyNode, Enrol,
-        LockNode, MaintainNodes, MaintenanceAction, NodeAction, RecordHello, RemoveNode, RemovePendingNodes,
-        RenewCertificates, RenewEnrolmentToken, RestoreCluster, RestoreMachine, RetryNode, RevokeToken, SetCredentials,
-        StartRemoval, SubmitJob, UnlockNode, UpdateCluster, WipeDisk,
+        AcceptEtcdData, AdoptNode, ApproveNode, CancelJob, CancelOperation, ControlMaintenance, DeleteCluster,
+        DenyNode, Enrol, LockNode, MaintainNodes, MaintenanceAction, NodeAction, RecordHello, RemoveNode,
+        RemovePendingNodes, RenewCertificates, RenewEnrolmentToken, RestoreCluster, RestoreMachine, RetryNode,
+        RetryOperation, RevokeToken, SetCredentials, StartRemoval, SubmitJob, UnlockNode, UpdateCluster, WipeDisk,
     },
     csr::CsrDecision,
     facts::Facts,
@@ -50,6 +50,7 @@ fn mk_fleet() -> World {
     let token = world.token("t-pending", "queue", None, 2);
     world.enrol(PENDING, Some(token)).unwrap();
     world.done(inspect(id(WORKER)));
+    world.done(crate::maintenance::ask(NodeAction::Drain, &id(WORKER)));
     world.done(world::create("c2"));
     world.done(world::token("queue", "c2", "queue", None, 1_000));
     world.done(world::token("pool", "c2", "workers", None, 1_000));
@@ -100,6 +101,7 @@ fn victim(state: &State) -> Value {
     });
     json!({
         "cluster": state.clusters.get(c1),
+        "operations": state.operations.get(c1),
         "nodes": nodes.collect::<Vec<_>>(),
         "removed": state.removed_nodes.get(&id(REMOVED)),
         "tokens": state.enrolment_tokens.values().filter(|it| it.cluster == *c1).collect::<Vec<_>>(),
@@ -137,6 +139,8 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         WipeDisk { node: node(), disk: None, facts_revision: 1 }.into(),
         inspect(node()).into(),
         CancelJob { job: JobId::numbered(world.state.last_job), by_administrator: true }.into(),
+        CancelOperation { operation: 1 }.into(),
+        RetryOperation { operation: 1, by_administrator: true }.into(),
         MaintainNodes { nodes, action: NodeAction::Drain, drain: Default::default(), now: true }.into(),
         StartRemoval { nodes: [node()].into(), ..Default::default() }.into(),
         etcd_restore::restore(&[]).into(),

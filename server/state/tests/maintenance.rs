@@ -8,6 +8,7 @@ mod health;
 mod histories;
 pub(crate) mod keys;
 mod moves;
+mod operations;
 mod probe;
 mod reboots;
 mod recovery;

@@ -32,6 +32,7 @@ mod kubelets;
 mod linking;
 mod maintenance;
 mod naming;
+mod operations;
 mod pausing;
 mod properties;
 mod quota;

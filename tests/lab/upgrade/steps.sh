@@ -21,7 +21,7 @@ files() { # writes files.yaml for the next version, and serves the files over HT
   done
   background python3 -m http.server --bind 192.0.2.1 --directory "$FILES" 8000 >"$WORK/files.log" 2>&1
 } >"$WORK/files.yaml"
-upgrade() { muster cluster upgrade lab --to "v$TO" "${SOURCE[@]}" "$@"; }
+upgrade() { muster cluster upgrade lab --to "v$TO" --no-wait "${SOURCE[@]}" "$@"; }
 begin() { section "muster cluster upgrade"; BEGAN=$SECONDS; upgrade --yes 2>&1 | tee "$WORK/plan"; }
 until_done() { # MINUTES [CONDITION]
   muster wait cluster/lab --for "${2:-version=v$TO}" --timeout "$1m" 2>&1 | while read -r line; do printf '%4d s  %s\n' $((SECONDS - BEGAN)) "$line"; done

@@ -40,7 +40,11 @@ fn control_planes_renew_their_certificates_one_at_a_time() -> Result<()> {
     ensure!(applied.code == 0, "{applied:?}");
     let held = server.muster(&["cluster", "renew", "prod"])?;
     ensure!(held.code == 1 && held.stderr.contains("cp2 is down") && held.stderr.contains("--force"), "{held:?}");
-    ensure!(server.done(&["cluster", "renew", "prod", "--force"])?.contains("1 of 2"));
+    let forced = server.muster(&["cluster", "renew", "prod", "--force"])?;
+    ensure!(
+        forced.code == 1 && forced.stdout.contains("cp1 has new") && forced.stderr.contains("1 of 2"),
+        "{forced:?}"
+    );
 
     // Renewal is now automatic: cp2 is renewed when it reconnects, and cp1 after 8 seconds.
     second.paste(&lines[1].line, "")?;

@@ -40,6 +40,7 @@ mod malicious_server;
 mod manual;
 mod membership;
 mod monitoring;
+mod operations;
 mod packages;
 mod pauses;
 mod pipeline;

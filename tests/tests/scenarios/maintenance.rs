@@ -37,7 +37,8 @@ fn upgrade_survives_failures_and_includes_a_machine_that_joins_late() -> Result<
     let (mut machines, lines) = form_cluster(&fleet, &["cp1", "cp2"], &["w1", "w2"], 1)?;
     machines[0].report_fault(&fleet.servers[0], "OldEtcd=cp1 Blocks=w1")?;
     machines[1].report_fault(&fleet.servers[0], "OldEtcd=cp2 Blocks=w1 Fails=update-control-plane")?;
-    let begun = fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--allow-unknown-version", "--yes"])?;
+    let begun =
+        fleet.muster(&["cluster", "upgrade", "prod", "--to", TO, "--allow-unknown-version", "--yes", "--no-wait"])?;
     let expected = ["upgrade etcd to 3.6.11 on cp1, cp2", "simulated/db", "the API is unavailable 6 times"];
     ensure!(begun.code == 0 && expected.iter().all(|text| begun.stderr.contains(text)), "{begun:?}");
 
@@ -139,7 +140,7 @@ fn diskless_worker_upgrades_by_reboot_and_rejoins_with_tpm() -> Result<()> {
     let before = record()?;
 
     plane.report_fault(&fleet.servers[0], &format!("Blocks={}", before["name"].as_str().context("no name")?))?;
-    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--yes"])?;
+    fleet.run_ok(&["cluster", "upgrade", "--to", TO, "--allow-unknown-version", "--yes", "--no-wait"])?;
     fleet.wait_for_output(&["get", "nodes"], &["allows no eviction"])?;
     // Freeze the agent so that it cannot simulate the reboot, and loses power with the job still
     // open.

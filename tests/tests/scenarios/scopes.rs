@@ -17,7 +17,7 @@ use tonic::{Code, Status, client::Grpc, transport::Channel};
 
 /// The RPCs that answer for the caller's clusters, or skip what is outside them.
 const FILTERED: &str = "GetStatus Watch ListClusters ListNodes ListTokens ListJobs ListLocks ListEvents WatchEvents \
-                        ApproveNodes RemovePendingNodes ListArtifacts";
+                        ApproveNodes RemovePendingNodes ListOperations ListArtifacts";
 /// The RPCs that act only on the caller's own account.
 const OWN_ACCOUNT: &str = "RenewUser CreateDashboardLink";
 
@@ -137,6 +137,7 @@ fn cluster_administrator_reaches_nothing_else_through_any_rpc() -> Result<()> {
         (id("clusters", "victim")?, id("nodes", "victim-cp")?, id("nodes", "unassigned")?);
     let token = text(&["token", "create", "--cluster=victim", "--pool=cp", "--node=victim-2"], "/stored/id")?;
     let job = text(&["job", "submit", "inspect", "victim-cp"], "/id")?;
+    let operation = text(&["node", "uncordon", "victim-cp", "--no-wait"], "/id")?;
     let actions = || Ok::<_, anyhow::Error>(server.done(&["audit", "export"])?.matches("/user/team").count());
     let actions_before = actions()?;
 
@@ -153,14 +154,8 @@ fn cluster_administrator_reaches_nothing_else_through_any_rpc() -> Result<()> {
         let is_in = |list: &str| list.split_whitespace().any(|name| name == rpc.name());
         for (cluster, node) in targets.into_iter().filter(|_| !is_in(OWN_ACCOUNT)) {
             let request_id = format!("r{calls}");
-            let values = [
-                ("request_id", &*request_id),
-                ("cluster", cluster),
-                ("node", node),
-                ("nodes", node),
-                ("id", &token),
-                ("job", &job),
-            ];
+            let named = [("request_id", &*request_id), ("cluster", cluster), ("node", node), ("nodes", node)];
+            let values = [&named[..], &[("id", &*token), ("job", &*job), ("operation", &*operation)]].concat();
             let (request, filled) = fill(&set, rpc.input_type(), &values);
             // These would be requests for the caller's own cluster.
             // The node of an applied token is a new name in that cluster.

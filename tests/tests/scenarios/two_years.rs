@@ -45,9 +45,12 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.
     eventually("the command renews both running control planes", LONG_TIMEOUT, || {
-        let typed = fixture.fleet.run_ok(&command.split(' ').skip(1).collect::<Vec<_>>());
-        match typed.and_then(|_| fixture.expiry_days()) {
-            Ok(days) if days == [965, 965, 665] => Ok(()),
+        let typed = fixture.fleet.muster(&command.split(' ').skip(1).collect::<Vec<_>>());
+        match typed.and_then(|output| Ok((output, fixture.expiry_days()?))) {
+            // The renewal stays open for the control plane that is off.
+            Ok((output, days)) if output.code == 1 && output.stderr.contains("2 of 3") && days == [965, 965, 665] => {
+                Ok(())
+            }
             other => Err(format!("{other:?}")),
         }
     })?;

@@ -10,7 +10,7 @@ use super::Cli;
 /// All visible commands, grouped and ordered as they appear in the help.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["demo", "serve"]),
-    ("Clusters", &["cluster", "kubeconfig", "etcd", "lock"]),
+    ("Clusters", &["cluster", "operation", "kubeconfig", "etcd", "lock"]),
     ("Machines", &["node", "token", "snippet", "join-command", "job", "bundle", "os-image"]),
     ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
     ("Troubleshoot", &["doctor", "support"]),

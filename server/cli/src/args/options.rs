@@ -8,8 +8,8 @@ use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, pa
 
 use super::{
     AuditCommand, BackupCommand, BundleCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format,
-    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject,
-    TokenCommand, UserCommand, definition,
+    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, OperationCommand, ServerCommand, SnapshotCommand,
+    StorageCommand, Subject, TokenCommand, UserCommand, definition,
 };
 
 #[cfg(test)]
@@ -164,7 +164,6 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Describe(args) => client(NAMED).cluster(describes_in_cluster(args, chosen)),
         Command::Dashboard(args) if args.link => client(DOCUMENT),
         Command::Dashboard(_) => accepts(CONNECTED, TEXT),
-        Command::Status => client(NAMED),
         Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
             Subject::Fleet => false,
@@ -175,7 +174,9 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         | Command::Logs(_)
         | Command::Token(TokenCommand::List)
         | Command::Job(JobCommand::List { .. })
+        | Command::Operation(OperationCommand::List)
         | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
+        Command::Status | Command::Operation(_) => client(NAMED),
         Command::Node(command) => for_node(command, chosen),
         Command::Job(JobCommand::Submit { .. }) => client(TABLE).cluster(true),
         Command::Job(JobCommand::Cancel { .. }) => client(TABLE),

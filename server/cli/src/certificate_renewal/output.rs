@@ -11,7 +11,7 @@ use crate::console::{Table, format_timestamp};
 use crate::show::Fields;
 
 /// Describes the status of certificate renewal on a control-plane node.
-pub(crate) fn renewal(plane: &ControlPlaneCertificates) -> String {
+fn renewal(plane: &ControlPlaneCertificates) -> String {
     match plane.renewal() {
         Renewal::NotDue if plane.due.is_none() => "no renewable certificates reported".to_owned(),
         Renewal::NotDue => format!("due {}", format_timestamp(plane.due.as_ref())),

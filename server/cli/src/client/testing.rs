@@ -103,7 +103,7 @@ muster_proto::impl_service!(
             found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no cluster {cluster}")))
         }
 
-        async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<Cluster> {
+        async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<OperationList> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
 
@@ -115,7 +115,7 @@ muster_proto::impl_service!(
             Err(Refusal::unimplemented("tested against a real server"))
         }
 
-        async fn upgrade_cluster(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<Cluster> {
+        async fn upgrade_cluster(&self, _: Request<UpgradeClusterRequest>) -> RpcResult<OperationList> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
 
@@ -124,10 +124,6 @@ muster_proto::impl_service!(
         }
 
         async fn resume_maintenance(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-            Err(Refusal::unimplemented("tested against a real server"))
-        }
-
-        async fn cancel_rollout(&self, _: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
 
@@ -235,10 +231,10 @@ muster_proto::impl_service!(
             self.node("unlock", request.into_inner())
         }
 
-        async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<MaintainNodesResponse> {
+        async fn maintain_nodes(&self, request: Request<MaintainNodesRequest>) -> RpcResult<OperationList> {
             let request = request.into_inner();
             self.begin_call()?.changes.push(format!("{} {}", request.action().as_str_name(), request.nodes.join(" ")));
-            Ok(Response::new(MaintainNodesResponse {}))
+            Ok(Response::new(OperationList::default()))
         }
 
         async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
@@ -369,6 +365,37 @@ muster_proto::impl_service!(
         }
 
         async fn cancel_job(&self, _: Request<CancelJobRequest>) -> RpcResult<Job> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+    }
+);
+
+muster_proto::impl_service!(
+    /// Long-running work.
+    impl OperationService for Fake {
+        type WatchOperationStream = Items<Operation>;
+
+        async fn list_operations(&self, _: Request<ListOperationsRequest>) -> RpcResult<OperationList> {
+            Ok(Response::new(OperationList { items: self.begin_call()?.operations.clone(), ..Default::default() }))
+        }
+
+        async fn get_operation(&self, request: Request<GetOperationRequest>) -> RpcResult<Operation> {
+            let id = request.into_inner().operation;
+            let found = self.begin_call()?.operations.iter().find(|operation| operation.id == id).cloned();
+            found.map(Response::new).ok_or_else(|| Refusal::not_found(format!("no operation {id}")))
+        }
+
+        async fn watch_operation(&self, request: Request<GetOperationRequest>) -> RpcResult<Items<Operation>> {
+            let mut versions = self.begin_call()?.operations.clone();
+            versions.retain(|operation| operation.id == request.get_ref().operation);
+            open_ended_stream(versions)
+        }
+
+        async fn cancel_operation(&self, _: Request<OperationRequest>) -> RpcResult<Operation> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn retry_operation(&self, _: Request<OperationRequest>) -> RpcResult<Operation> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
     }

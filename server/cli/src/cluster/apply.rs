@@ -14,11 +14,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, Document, plain};
 use crate::exit::{Exit, Failure, REASON_KEY};
 use crate::maintenance::rollout;
-use crate::show;
-
-/// Threshold for a long rollout, in seconds. If a rollout's estimate exceeds it, the `muster wait`
-/// command suggested to the user gets a longer timeout than the default 30 minutes.
-const LONG_ROLLOUT_S: u32 = 10 * 60;
+use crate::{operation, show};
 
 /// The JSON and YAML output of `muster cluster apply`: the server's response, plus the enrolment
 /// commands for nodes listed in the cluster file.
@@ -75,6 +71,10 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     let enrolments = tokens.show(&response.live_tokens, console)?;
     print_document(&response, &enrolments, console)?;
     response.plan.iter().try_for_each(rollout::check_blockers)?;
+    for operation in response.operations.iter().filter(|_| args.wait) {
+        let ended = operation::follow(&operation.id, session, console).await?;
+        console.info(&plain(&ended.message));
+    }
     console.next(&next(args, &response, &enrolments, session).await);
     Ok(())
 }
@@ -245,10 +245,9 @@ async fn next(
         _ if args.dry_run => format!("muster cluster apply -f {}", args.file.display()),
         _ if !enrolments.is_empty() => "run each command as root on its machine, then: muster get nodes -w".to_owned(),
         "created" => add_machines_hint(&response.cluster.clone().unwrap_or_default(), session).await,
-        _ => {
-            let long = plan.filter(|plan| plan.seconds > LONG_ROLLOUT_S);
-            let timeout = long.map(|plan| format!(" --timeout {}h", rollout::wait_hours(plan))).unwrap_or_default();
-            format!("muster wait cluster/{} --for ready{timeout}", cluster_name(response))
-        }
+        _ => match response.operations.first().filter(|_| !args.wait) {
+            Some(operation) => format!("muster operation wait {}", plain(&operation.id)),
+            None => format!("muster wait cluster/{} --for ready", cluster_name(response)),
+        },
     }
 }

@@ -78,8 +78,11 @@ pub enum ClusterCommand {
         /// Renew even if other control-plane nodes are down or joining
         #[arg(long)]
         force: bool,
+        /// Return immediately; the operation continues on the servers
+        #[arg(long)]
+        no_wait: bool,
     },
-    /// Upgrade Kubernetes on all nodes, after confirming the plan
+    /// Upgrade Kubernetes on all nodes, after confirming the plan, and wait
     Upgrade(crate::args::UpgradeArgs),
     /// Cancel the running rollout; each node keeps its current version and configuration
     ///
@@ -300,6 +303,9 @@ pub struct ApplyArgs {
     /// Print the changes and the rollout plan without applying them
     #[arg(long)]
     pub dry_run: bool,
+    /// Wait for the rollout that the file starts; exits with 0 only if it succeeds
+    #[arg(long, conflicts_with = "dry_run")]
+    pub wait: bool,
     /// Replace the unused tokens previously issued for nodes listed in the file
     #[arg(long, conflicts_with = "dry_run")]
     pub new_tokens: bool,

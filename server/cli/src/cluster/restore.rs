@@ -8,17 +8,17 @@ use std::time::Duration;
 use clap::Args;
 use muster_cluster::{Role, condition::ClusterCondition};
 use muster_proto::admin::v1::{
-    Cluster, ClusterRestore, EtcdSnapshot, Kind, ListNodesRequest, MaintenanceRequest, Node, RestoreClusterRequest,
-    RestorePlan, WatchRequest, cluster_restore::Stage, put::Item, restore_cluster_request::Machine,
+    EtcdSnapshot, ListNodesRequest, MaintenanceRequest, Node, RestoreClusterRequest, RestorePlan,
+    cluster_restore::Stage, restore_cluster_request::Machine,
 };
 use muster_proto::enrolment::v1::Phase;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
-use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
+use crate::client::{Session, request_id};
 use crate::command::fingerprint::{Applicant, confirm_fingerprint};
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
-use crate::{etcd_backup, show};
+use crate::{etcd_backup, operation, show};
 
 /// How long the servers may take to notice that a machine has lost power, or has reconnected.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -45,6 +45,9 @@ pub struct RestoreClusterArgs {
     /// Save the data of surviving members and print the plan, without changing the cluster
     #[arg(long)]
     pub dry_run: bool,
+    /// Return immediately; the operation continues on the servers
+    #[arg(long)]
+    pub no_wait: bool,
     /// Skip the confirmation prompt, and the comparison of new machines' key fingerprints
     #[arg(short, long)]
     pub yes: bool,
@@ -55,8 +58,10 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     let name = plain(&show::cluster_name(&cluster));
     let running = cluster.restore.as_ref().filter(|restore| restore.stage() < Stage::Done);
     let asks_nothing = args.snapshot.is_none() && args.on.is_empty() && args.powered_off.is_empty();
-    if let Some(running) = running.filter(|running| asks_nothing && !running.blocked && !args.dry_run) {
-        return Box::pin(follow(&cluster.id, running.id, session, console)).await;
+    if running.is_some_and(|running| asks_nothing && !running.blocked && !args.dry_run)
+        && let Some(running) = operation::newest(&cluster.id, &["restore"], session).await?
+    {
+        return operation::finish(&[running], args.no_wait, session, console).await;
     }
     let mut request = RestoreClusterRequest {
         request_id: request_id(),
@@ -90,7 +95,7 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     request.snapshot = plan.snapshot.map_or(0, |snapshot| snapshot.number);
     request.powered_off.extend(plan.unreachable);
     let started = call(&RestoreClusterRequest { dry_run: false, ..request }, session).await?;
-    Box::pin(follow(&cluster.id, started.id, session, console)).await
+    operation::finish(&started.operations, args.no_wait, session, console).await
 }
 
 /// Runs `muster cluster accept-data`.
@@ -259,53 +264,4 @@ fn confirm_powered_off(plan: &RestorePlan, args: &RestoreClusterArgs, console: &
     }
     let next = format!("power them off, then repeat the command with --powered-off {}", plan.unreachable.join(","));
     Err(Failure::new(Exit::Conflict, problem).with_next(plain(&next)))
-}
-
-/// Prints the progress of the restore `id` until it ends, or stays blocked.
-async fn follow(cluster: &str, id: u64, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let request = WatchRequest { cluster: cluster.to_owned(), ..WatchRequest::default() };
-    let mut watch = Watch::new(&[Kind::Cluster], request);
-    let (mut last, mut blocked_since) = (ClusterRestore::default(), None::<Instant>);
-    loop {
-        let next = Box::pin(watch.next(session, RetryPolicy::Endless));
-        let update = match blocked_since {
-            Some(since) => timeout_at(since + DETECTION_TIMEOUT, next).await.map_err(|_| blocked(&last))?,
-            None => next.await,
-        };
-        let item = match update? {
-            Update::Put(_, item) => *item,
-            Update::Removed(..) => return Err(Failure::new(Exit::Conflict, "the cluster was deleted")),
-            Update::Synced => continue,
-        };
-        let Item::Cluster(cluster) = item else { continue };
-        // A follower may not have applied the start of the restore yet.
-        let Some(restore) = cluster.restore.clone().filter(|restore| restore.id >= id) else { continue };
-        if restore.id > id {
-            return Err(Failure::new(Exit::Conflict, "another restore has replaced this one"));
-        } else if restore.stage() >= Stage::Done {
-            return finish(&cluster, &restore, console);
-        } else if restore.message != last.message && !restore.message.is_empty() {
-            console.info(&plain(&restore.message));
-            blocked_since = restore.blocked.then(|| blocked_since.unwrap_or_else(Instant::now));
-            last = restore;
-        }
-    }
-}
-
-fn blocked(restore: &ClusterRestore) -> Failure {
-    Failure::new(Exit::Failed, plain(&format!("the restore cannot continue: {}", restore.message)))
-        .with_next("fix the problem, then repeat the command to retry the failed step")
-}
-
-fn finish(cluster: &Cluster, restore: &ClusterRestore, console: &mut Console) -> Result<(), Failure> {
-    let (name, message) = (plain(&format!("cluster/{}", show::cluster_name(cluster))), plain(&restore.message));
-    let done = format!("{name} restored from snapshot {}", restore.snapshot);
-    if restore.stage() == Stage::Aborted {
-        return Err(Failure::new(Exit::Failed, format!("the restore was aborted: {message}")));
-    } else if !message.is_empty() {
-        return Err(Failure::new(Exit::Failed, format!("{done}, but {message}")).with_next("muster status"));
-    }
-    console.print_result("Cluster", cluster, &name, &done)?;
-    console.next("muster status");
-    Ok(())
 }

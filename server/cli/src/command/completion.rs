@@ -76,6 +76,8 @@ pub(super) struct NameCompletion {
     /// The text to prepend to each suggested cluster name, such as `cluster/`, or `None` if the
     /// argument takes no cluster name.
     clusters: Option<&'static str>,
+    /// Whether the argument takes an operation ID.
+    operations: bool,
     /// The part of the word typed so far.
     typed: String,
     /// The global options on the command line being completed, which select the fleet and the
@@ -85,7 +87,7 @@ pub(super) struct NameCompletion {
 
 impl NameCompletion {
     /// Determines which argument the last word of `line` belongs to. Returns `None` if that
-    /// argument takes no node or cluster name.
+    /// argument takes no node, cluster or operation.
     pub(super) fn at_end_of(line: &str) -> Option<Self> {
         let (before, typed) = line.rsplit_once(' ').filter(|(_, typed)| !typed.starts_with('-'))?;
         let words = before.split_whitespace().chain([CURSOR]);
@@ -99,6 +101,7 @@ impl NameCompletion {
         let argument = own.ids().map(clap::Id::as_str).find(|id| has(id, &|value| value == CURSOR))?;
         let (nodes, clusters) = match (path.as_slice(), argument) {
             (["cluster", "create" | "import"], _) => return None,
+            (_, "operation") => (None, None),
             (_, "node" | "nodes") => (Some(""), None),
             (_, "cluster") | (["cluster" | "etcd" | "kubeconfig", ..], "name") => (None, Some("")),
             (["wait"], "subject") => (Some("node/"), Some("cluster/")),
@@ -108,7 +111,13 @@ impl NameCompletion {
             (_, "id") if has("kind", &|kind| kind.starts_with("cluster")) => (None, Some("")),
             _ => return None,
         };
-        Some(Self { nodes, clusters, typed: typed.to_owned(), globals: globals_of(before)? })
+        Some(Self {
+            nodes,
+            clusters,
+            operations: argument == "operation",
+            typed: typed.to_owned(),
+            globals: globals_of(before)?,
+        })
     }
 
     /// Returns the names that start with the typed prefix. Unnamed machines are listed by ID.
@@ -124,6 +133,9 @@ impl NameCompletion {
             let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
             let name = |node: muster_proto::admin::v1::Node| if node.name.is_empty() { node.id } else { node.name };
             names.extend(nodes.into_iter().map(|node| format!("{kind}{}", name(node))));
+        }
+        if self.operations {
+            names.extend(crate::operation::list("", session).await?.into_iter().map(|operation| operation.id));
         }
         // The shell inserts these names into its command line, so they must not contain shell
         // metacharacters.

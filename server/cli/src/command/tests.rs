@@ -5,6 +5,7 @@ mod deleting;
 mod etcd;
 mod inventory;
 mod names;
+mod operations;
 mod read;
 mod rollouts;
 mod servers;

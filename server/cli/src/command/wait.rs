@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use muster_cluster::condition::{ClusterCondition, NodeCondition};
 use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::HealthProblem, put::Item};
-use muster_proto::admin::v1::{ListServersRequest, Server, server::State as ServerState};
+use muster_proto::admin::v1::{ListServersRequest, Rollout, Server, server::State as ServerState};
 use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray;
 
@@ -16,8 +16,8 @@ use crate::console::{Console, plain, span};
 use crate::exit::{Exit, Failure};
 use crate::maintenance::rollout;
 use crate::node::critical_path::CriticalPath;
-use crate::show;
 use crate::verdict::disconnected_reason;
+use crate::{operation, show};
 
 /// The default timeout of `muster wait`, long enough for machines to boot from the network.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -51,7 +51,7 @@ pub(crate) async fn run(
                 Box::pin(cluster(name, ClusterGoal::Healthy(parse_type(kind)?), session, &seen, console)).await
             }
             (Subject::Cluster(name), Condition::Version(version)) => {
-                Box::pin(rollout::wait(name, version, session, &seen, console)).await
+                Box::pin(cluster(name, ClusterGoal::Version(version), session, &seen, console)).await
             }
             (Subject::Fleet, Condition::Voters(count)) => Box::pin(voters(*count, session, &seen, console)).await,
             (Subject::Fleet, _) | (_, Condition::Voters(_)) => {
@@ -224,9 +224,10 @@ fn progress_of(node: &Node) -> String {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum ClusterGoal {
+enum ClusterGoal<'a> {
     Ready { control_planes: Option<u32>, workers: Option<u32> },
     Healthy(ClusterCondition),
+    Version(&'a str),
 }
 
 /// The reason why a cluster does not yet meet the goal that `muster wait` is waiting for.
@@ -234,22 +235,24 @@ enum Pending {
     /// The cluster has too few Ready nodes. Contains the counts, such as `control planes 1/3,
     /// workers 0/40`.
     Nodes(String),
-    /// The summary of a condition that is not healthy yet.
+    /// The summary of a condition that is not healthy yet, or of another unmet requirement.
     Condition(String),
-    /// A rollout is running. Contains its progress and what it waits for, one line each.
-    Rollout(Vec<String>),
 }
 
-impl ClusterGoal {
+impl ClusterGoal<'_> {
     /// Checks whether `cluster` is in the state that `muster wait` is waiting for. Returns `Ok`
     /// with a summary, or `Err` with the requirement that is not met yet.
     fn check(self, cluster: &Cluster) -> Result<String, Pending> {
         let healthy = |kind: ClusterCondition| check(&cluster.conditions, kind.into()).map_err(Pending::Condition);
-        if self.includes_configuration() && show::running_rollout(cluster).is_some() {
-            return Err(Pending::Rollout(show::maintenance_lines(cluster).iter().map(|line| plain(line)).collect()));
+        if self.rollout(cluster).is_some_and(|rollout| rollout.ended.is_none()) {
+            return Err(Pending::Condition("a rollout is running".to_owned()));
         }
         let (control_planes, workers) = match self {
             Self::Healthy(kind) => return healthy(kind),
+            Self::Version(version) => {
+                let runs = format!("runs {}", plain(show::running_version(cluster)));
+                return if cluster.running_version == version { Ok(runs) } else { Err(Pending::Condition(runs)) };
+            }
             Self::Ready { control_planes: None, workers: None } => {
                 (cluster.control_planes_desired, cluster.workers_desired)
             }
@@ -287,27 +290,32 @@ impl ClusterGoal {
         matches!(self, Self::Ready { control_planes: None, workers: None })
     }
 
+    /// Returns the cluster's rollout if this goal depends on its outcome.
+    fn rollout(self, cluster: &Cluster) -> Option<&Rollout> {
+        cluster.maintenance.as_ref()?.rollout.as_ref().filter(|rollout| match self {
+            Self::Version(version) => show::is_upgrade(rollout) && (rollout.ended.is_none() || rollout.to == version),
+            Self::Ready { .. } | Self::Healthy(_) => self.includes_configuration() && rollout.ended.is_none(),
+        })
+    }
+
     /// Returns an error if this wait goal depends on a rollout that has stopped or was cancelled,
     /// so that further waiting is pointless.
     fn failure(self, cluster: &Cluster) -> Option<Failure> {
         let applied = show::find_condition(&cluster.conditions, ClusterCondition::ConfigurationApplied);
-        let maintenance = cluster.maintenance.as_ref();
-        let stopped = maintenance.filter(|it| !it.stopped.is_empty() && show::running_rollout(cluster).is_some());
         let describe = || format!("muster cluster describe {}", show::cluster_name(cluster));
-        let (message, next) = match (stopped, applied) {
-            (Some(it), _) => (format!("the rollout has stopped: {}", it.stopped), it.next.clone()),
-            (None, Some(it)) if it.reason == "RolloutStopped" => {
+        let (message, next) = match applied {
+            Some(it) if it.reason == "RolloutStopped" => {
                 (format!("the rollout has stopped: {}", it.message), describe())
             }
-            (None, Some(it)) if it.reason == "RolloutCancelled" => (
+            Some(it) if it.reason == "RolloutCancelled" => (
                 "the rollout was cancelled, so the cluster does not match its cluster file".to_owned(),
                 "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned(),
             ),
-            (None, Some(it)) if it.reason == "NodesAhead" => (
+            Some(it) if it.reason == "NodesAhead" => (
                 format!("the backup is older than the cluster: {}", it.message),
                 "apply the current cluster file: muster cluster apply -f FILE".to_owned(),
             ),
-            (None, _) => return None,
+            _ => return None,
         };
         let is_needed =
             self.includes_configuration() || matches!(self, Self::Healthy(ClusterCondition::ConfigurationApplied));
@@ -323,19 +331,35 @@ impl Pending {
         match self {
             Self::Nodes(counts) => (Vec::new(), counts),
             Self::Condition(summary) => (vec![format!("waiting: {summary}")], summary),
-            Self::Rollout(lines) => {
-                let status = lines.join("; ");
-                (lines, status)
-            }
         }
     }
+}
+
+/// Waits for the operation of the cluster's running or last rollout.
+async fn follow_rollout(
+    cluster: &Cluster,
+    session: &Session,
+    seen: &RefCell<String>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let Some(newest) = operation::newest(&cluster.id, rollout::TYPES, session).await? else { return Ok(()) };
+    seen.replace(plain(&format!("the {} {} is running", newest.r#type, newest.id)));
+    operation::follow(&newest.id, session, console).await.map(drop)
+}
+
+/// Prints the outcome of a successful wait for a cluster.
+fn print_reached(cluster: &Cluster, text: &str, is_simulated: bool, console: &mut Console) -> Result<(), Failure> {
+    let name = plain(&format!("cluster/{}", show::cluster_name(cluster)));
+    console.print_result("Cluster", cluster, &name, &format!("{name}{text}"))?;
+    console.next(&show::kubeconfig_command(cluster).filter(|_| !is_simulated).unwrap_or_default());
+    Ok(())
 }
 
 /// Waits until a cluster is in the state requested with `--for`, and prints its nodes' progress in
 /// the meantime.
 async fn cluster(
     name: &str,
-    goal: ClusterGoal,
+    goal: ClusterGoal<'_>,
     session: &Session,
     seen: &RefCell<String>,
     console: &mut Console,
@@ -343,7 +367,8 @@ async fn cluster(
     let mut cluster = session.cluster(name).await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
     let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
-    let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
+    let begin = || Watch::new(&[Kind::Node, Kind::Cluster], request.clone());
+    let (mut watch, mut followed) = (begin(), None);
     let bar = console.progress_bar();
     // The last printed phase of each node, so that only changes are printed.
     let (mut phases, mut simulated, mut printed) = (BTreeMap::new(), "", Vec::<String>::new());
@@ -372,6 +397,14 @@ async fn cluster(
                     return Err(Failure::new(Exit::Conflict, format!("{name} was deleted")));
                 }
                 Update::Removed(..) => {}
+                Update::Synced
+                    if goal.rollout(&cluster).is_some_and(|it| followed.replace(it.began) != Some(it.began)) =>
+                {
+                    bar.finish_and_clear();
+                    Box::pin(follow_rollout(&cluster, session, seen, console)).await?;
+                    // The old watch has queued outdated updates.
+                    watch = begin();
+                }
                 Update::Synced => {
                     if let Some(failure) = goal.failure(&cluster) {
                         return Err(failure);
@@ -396,7 +429,5 @@ async fn cluster(
         console.info(&path.to_string());
     }
     let ready = if matches!(goal, ClusterGoal::Ready { .. }) { " is Ready" } else { "" };
-    console.print_result("Cluster", &cluster, &name, &format!("{name}{ready}{simulated}: {}", result?))?;
-    console.next(&show::kubeconfig_command(&cluster).filter(|_| simulated.is_empty()).unwrap_or_default());
-    Ok(())
+    print_reached(&cluster, &format!("{ready}{simulated}: {}", result?), !simulated.is_empty(), console)
 }

@@ -20,6 +20,9 @@ pub struct UpgradeArgs {
     /// Print the plan without changing anything
     #[arg(long)]
     pub dry_run: bool,
+    /// Return immediately; the operation continues on the servers
+    #[arg(long)]
+    pub no_wait: bool,
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,

@@ -1,21 +1,18 @@
 //! `muster node drain`, `reboot`, `uncordon` and `skip`: requests the operation and follows its
 //! progress. The operation runs on the servers, so it continues if this command is interrupted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use muster_cluster::Role;
 use muster_proto::admin::v1::{
-    Cluster, Kind, ListNodesRequest, MaintainNodesRequest, Node, WatchRequest, maintain_nodes_request::Action,
-    node_maintenance::Step, put::Item,
+    ListNodesRequest, MaintainNodesRequest, Node, maintain_nodes_request::Action, node_maintenance::Step,
 };
 use muster_proto::enrolment::v1::Phase;
 
 use crate::args::{MaintainedNodes, NodeCommand};
-use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
+use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::node;
 use crate::show::{self, step};
+use crate::{node, operation};
 
 pub(crate) async fn run(
     command: NodeCommand,
@@ -36,16 +33,12 @@ pub(crate) async fn run(
     }
     let ids = nodes.iter().map(|node| node.id.clone()).collect();
     let request = MaintainNodesRequest { request_id: request_id(), nodes: ids, action: action.into(), drain, now };
-    session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
-    if which.no_wait || action == Action::Skip {
-        let done = if action == Action::Skip { "skipped" } else { "queued" };
-        return nodes.iter().try_for_each(|node| print_outcome(node, done, console));
+    let started = session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
+    for node in nodes.iter().filter(|_| action == Action::Skip) {
+        let text = plain(&format!("node/{} skipped", node.name));
+        console.print_result("Node", node, &plain(&show::node_name(node)), &text)?;
     }
-    follow(action, &nodes, session, console).await
-}
-
-fn print_outcome(node: &Node, done: &str, console: &mut Console) -> Result<(), Failure> {
-    console.print_result("Node", node, &plain(&show::node_name(node)), &plain(&format!("node/{} {done}", node.name)))
+    operation::finish(&started.items, which.no_wait, session, console).await
 }
 
 async fn select_nodes(
@@ -96,76 +89,4 @@ async fn confirm(
         }
     }
     console.confirm(&question, yes)
-}
-
-/// Prints the progress of `action` on `nodes` until it has finished on all of them or failed on
-/// one.
-async fn follow(action: Action, nodes: &[Node], session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let only = nodes.iter().all(|node| node.cluster == nodes[0].cluster).then(|| nodes[0].cluster.clone());
-    let request = WatchRequest { cluster: only.unwrap_or_default(), ..WatchRequest::default() };
-    let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], request);
-    // Key by name, because a diskless machine may return with a different ID.
-    let mut open: BTreeMap<_, _> = nodes.iter().map(|it| ((it.cluster.clone(), it.name.clone()), it.clone())).collect();
-    let before = open.clone();
-    let (mut clusters, mut printed) = (BTreeMap::<String, Cluster>::new(), BTreeSet::new());
-    while !open.is_empty() {
-        match watch.next(session, RetryPolicy::Endless).await? {
-            Update::Put(_, item) => match *item {
-                Item::Node(node) => {
-                    let key = (node.cluster.clone(), node.name.clone());
-                    let Some(was) = before.get(&key).filter(|_| open.contains_key(&key)) else { continue };
-                    if let Some(done) = node_outcome(action, was, &node) {
-                        open.remove(&key);
-                        print_outcome(&node, done?, console)?;
-                    } else {
-                        open.insert(key, node);
-                    }
-                }
-                Item::Cluster(cluster) => drop(clusters.insert(show::cluster_name(&cluster), cluster)),
-                _ => {}
-            },
-            Update::Removed(_, id) => {
-                let is_gone = |node: &&Node| node.id == id && !node.facts.as_ref().is_some_and(|it| it.ephemeral_state);
-                if let Some(node) = open.values().find(is_gone) {
-                    return Err(Failure::new(Exit::Conflict, format!("{} was removed", plain(&node.name))));
-                }
-            }
-            Update::Synced => {
-                let mut lines = BTreeSet::new();
-                for node in open.values() {
-                    let Some(all) = clusters.get(&node.cluster).and_then(|it| it.maintenance.as_ref()) else {
-                        continue;
-                    };
-                    if step(node) == Step::Failed && action != Action::Uncordon && !all.stopped.is_empty() {
-                        return Err(Failure::new(Exit::Failed, plain(&all.stopped)).with_next(plain(&all.next)));
-                    }
-                    lines.extend(&all.waits);
-                }
-                lines.iter().filter(|line| !printed.contains(**line)).for_each(|line| console.info(&plain(line)));
-                printed = lines.into_iter().cloned().collect();
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Returns the outcome of `action` on `node`, or `None` while it is in progress. `was` is the
-/// node's state before the request, which a lagging server may still report.
-fn node_outcome(action: Action, was: &Node, node: &Node) -> Option<Result<&'static str, Failure>> {
-    let has_moved = node.maintenance != was.maintenance;
-    let is_after_reboot = node.maintenance.as_ref().is_some_and(|it| it.purpose == "reboot");
-    Some(match (action, step(node)) {
-        (Action::Drain, Step::Drained) => Ok("drained"),
-        _ if !has_moved => return None,
-        (Action::Reboot, Step::Drained) if step(was) == Step::Drained => Ok("rebooted, and stays cordoned"),
-        (Action::Reboot, Step::Drained) => Ok("stays cordoned: it was drained or skipped in the meantime"),
-        // The node accepts Pods again, but its health gates can still fail.
-        (_, Step::Verifying) => return None,
-        (Action::Reboot, Step::Idle) if is_after_reboot => Ok("rebooted"),
-        (Action::Uncordon, Step::Idle) => Ok("is no longer cordoned by Muster"),
-        (_, Step::Idle) => {
-            Err(Failure::new(Exit::Failed, format!("{} was uncordoned in the meantime", plain(&node.name))))
-        }
-        _ => return None,
-    })
 }

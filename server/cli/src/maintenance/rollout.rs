@@ -1,24 +1,23 @@
-//! `muster cluster upgrade`, `cancel`, `pause` and `resume`, and waiting for an upgrade. A rollout
-//! runs on the servers, so it continues after these commands exit.
+//! `muster cluster upgrade`, `cancel`, `pause` and `resume`. A rollout runs on the servers, so it
+//! continues after these commands exit.
 
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
 use muster_cluster::{maintenance::upgrade::NamedFile, release::VersionNumbers};
-use muster_proto::admin::v1::cluster_restore::Stage as RestoreStage;
-use muster_proto::admin::v1::{
-    Cluster, Kind, MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease, WatchRequest, put::Item,
-};
+use muster_proto::admin::v1::{MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease};
 
 use crate::args::{RolloutArgs, UpgradeArgs};
-use crate::client::{RetryPolicy, Session, Update, Watch, request_id};
-use crate::cluster::{self, file};
+use crate::client::{Session, request_id};
+use crate::cluster::file;
 use crate::command::pin::read_file;
-use crate::console::{Console, plain, plain_lines, span};
+use crate::console::{Console, plain, plain_lines};
 use crate::exit::{Exit, Failure};
-use crate::show;
+use crate::{operation, show};
+
+/// The types of the operations that are rollouts.
+pub(crate) const TYPES: &[&str] = &["upgrade", "configuration-change"];
 
 type Files = BTreeMap<String, Vec<NamedFile>>;
 
@@ -33,7 +32,7 @@ pub(crate) async fn upgrade(
     let request = UpgradeClusterRequest {
         request_id: request_id(),
         releases: read_releases(&args.rollout, &show::spec(&cluster).kubernetes.version, &args.to, console)?,
-        cluster: cluster.id,
+        cluster: cluster.id.clone(),
         options: Some(args.rollout.options()),
     };
     let (plan, resource) = (plan(&request, session, console).await?, format!("cluster/{name}"));
@@ -46,24 +45,12 @@ pub(crate) async fn upgrade(
         console.confirm("Begin?", args.yes)?;
     }
     // Send an unchanged request too, because it updates the options of a running rollout.
-    let cluster = session.call_slow(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
-    let to = plain(&with_v_prefix(&args.to));
-    let is_upgrading = !plan.unchanged || show::running_rollout(&cluster).is_some_and(show::is_upgrade);
-    let outcome = match (is_upgrading, plan.unchanged) {
-        (true, false) => "is being upgraded to",
-        (true, true) => "is already being upgraded to",
-        (false, _) => "already runs",
-    };
-    console.print_result("Cluster", &cluster, &resource, &format!("{resource} {outcome} {to}"))?;
-    if is_upgrading {
-        console.next(&format!("muster wait {resource} --for version={to} --timeout {}h", wait_hours(&plan)));
+    let started = session.call_slow(async |client| client.clusters().upgrade_cluster(request.clone()).await).await?;
+    if started.items.is_empty() {
+        let text = format!("{resource} already runs {}", plain(&with_v_prefix(&args.to)));
+        return console.print_result("Cluster", &cluster, &resource, &text);
     }
-    Ok(())
-}
-
-/// Returns a `muster wait` timeout in hours that leaves ample time for `plan`.
-pub(crate) fn wait_hours(plan: &RolloutPlan) -> u32 {
-    plan.seconds.saturating_mul(3).div_ceil(3600).max(1)
+    operation::finish(&started.items, args.no_wait, session, console).await
 }
 
 /// Checks that nothing blocks `plan`.
@@ -154,13 +141,12 @@ pub(crate) async fn cancel(
     console: &mut Console,
 ) -> Result<(), Failure> {
     let cluster = session.chosen_cluster(name).await?;
-    let name = plain(&show::cluster_name(&cluster));
-    let question = match cluster.restore.as_ref().is_some_and(|it| it.stage() < RestoreStage::Rejoin) {
-        true => format!("Cancel the restore of {name}?"),
-        false => format!("Cancel the rollout of {name}? Each node keeps its current version and configuration."),
+    let mut open = operation::list(&cluster.id, session).await?;
+    open.retain(|it| !it.done && (it.r#type == "restore" || TYPES.contains(&it.r#type.as_str())));
+    let none = || {
+        Failure::new(Exit::Invalid, "the cluster has no running rollout or restore").with_next("muster operation list")
     };
-    console.confirm(&question, yes)?;
-    send_maintenance_action(Some(&cluster.id), Action::CancelRollout, session, console).await
+    operation::cancel(open.last().ok_or_else(none)?, yes, session, console).await
 }
 
 /// An action that applies to all maintenance in a cluster, rather than to one node.
@@ -168,7 +154,6 @@ pub(crate) async fn cancel(
 pub(crate) enum Action {
     Pause,
     Resume,
-    CancelRollout,
 }
 
 pub(crate) async fn send_maintenance_action(
@@ -183,104 +168,19 @@ pub(crate) async fn send_maintenance_action(
         .call(async |client| match action {
             Action::Pause => client.clusters().pause_maintenance(request.clone()).await,
             Action::Resume => client.clusters().resume_maintenance(request.clone()).await,
-            Action::CancelRollout => client.clusters().cancel_rollout(request.clone()).await,
         })
         .await?;
     let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
     let done = match action {
         Action::Pause => "is paused; operations in progress run to completion",
         Action::Resume => "is resumed",
-        Action::CancelRollout => "has no rollout or restore in progress now; running jobs run to completion",
     };
     console.print_result("Cluster", &cluster, &name, &format!("{name} {done}"))
 }
 
-/// Waits until the cluster runs `version` and no upgrade is in progress, printing each change.
-pub(crate) async fn wait(
-    name: &str,
-    version: &str,
-    session: &Session,
-    seen: &RefCell<String>,
-    console: &mut Console,
-) -> Result<(), Failure> {
-    let mut cluster: Cluster = session.cluster(name).await?;
-    let name = plain(&format!("cluster/{}", show::cluster_name(&cluster)));
-    let request = WatchRequest { cluster: cluster.id.clone(), ..WatchRequest::default() };
-    let (mut watch, mut printed) = (Watch::new(&[Kind::Cluster], request), Vec::new());
-    loop {
-        match watch.next(session, RetryPolicy::Endless).await? {
-            Update::Put(_, item) => {
-                if let Item::Cluster(now) = *item {
-                    cluster = now;
-                }
-            }
-            Update::Removed(..) => return Err(Failure::new(Exit::Conflict, format!("{name} was deleted"))),
-            Update::Synced => {
-                if let Some(end) = wait_outcome(&cluster, version) {
-                    cluster::warn(&cluster, console);
-                    return console.print_result(
-                        "Cluster",
-                        &cluster,
-                        &name,
-                        &format!("{name} runs {}{}", plain(version), end?),
-                    );
-                }
-                let lines: Vec<String> = show::maintenance_lines(&cluster).iter().map(|line| plain(line)).collect();
-                lines.iter().filter(|line| !printed.contains(*line)).for_each(|line| console.info(line));
-                let idle = || format!("version {}, and no upgrade is running", plain(show::running_version(&cluster)));
-                seen.replace(if lines.is_empty() { idle() } else { lines.join("; ") });
-                printed = lines;
-            }
-        }
-    }
-}
-
-/// Checks whether the cluster's upgrade to `version` has finished or failed. Returns `None` to keep
-/// waiting, `Some(Ok(suffix))` with text to append to the success message, or `Some(Err(failure))`.
-fn wait_outcome(cluster: &Cluster, version: &str) -> Option<Result<String, Failure>> {
-    let maintenance = cluster.maintenance.clone().unwrap_or_default();
-    let has_it = cluster.running_version == version;
-    let Some(upgrade) = maintenance.rollout.filter(show::is_upgrade) else {
-        return has_it.then(|| Ok(String::new()));
-    };
-    let Some(ended) = &upgrade.ended else {
-        let stopped = format!("the upgrade has stopped: {}", plain(&maintenance.stopped));
-        let failure = || Err(Failure::new(Exit::Failed, stopped).with_next(plain(&maintenance.next)));
-        return (!maintenance.stopped.is_empty()).then(failure);
-    };
-    let seconds = ended.seconds - upgrade.began.as_ref().map_or(ended.seconds, |began| began.seconds);
-    match (upgrade.to == version, upgrade.cancelled) {
-        (true, true) => Some(Err(Failure::new(Exit::Failed, "the upgrade was cancelled"))),
-        (true, false) => has_it.then(|| Ok(format!(", after {}", span(seconds.unsigned_abs())))),
-        (false, _) => has_it.then(|| Ok(String::new())),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use muster_cluster::ClusterSpec;
-    use muster_proto::admin::v1::{ClusterMaintenance, Rollout};
-
     use super::*;
-
-    #[test]
-    fn waiting_for_an_upgrade_ends_only_when_the_cluster_runs_the_target_version() {
-        let mut spec = ClusterSpec::default();
-        spec.kubernetes.version = "v1.34.4".into();
-        let ended = Rollout { to: "v1.34.4".into(), ended: Some(Default::default()), ..Default::default() };
-        let (from, to) = ("v1.34.4".to_owned(), "v1.34.4".to_owned());
-        let configuring = Rollout { from, to, generation: 2, ..Default::default() };
-        let cancelled = Rollout { cancelled: true, ended: Some(Default::default()), ..configuring.clone() };
-        for rollout in [None, Some(ended), Some(configuring), Some(cancelled)] {
-            let maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
-            let cluster = Cluster { spec: Some((&spec).into()), maintenance, ..Cluster::default() };
-            for (running, ends) in [("", false), ("v1.34.3", false), ("v1.34.4", true)] {
-                let cluster = Cluster { running_version: running.into(), ..cluster.clone() };
-                let outcome = wait_outcome(&cluster, "v1.34.4").map(|outcome| outcome.is_ok());
-                assert_eq!(outcome, ends.then_some(true), "{running}");
-            }
-        }
-    }
 
     #[test]
     fn upgrade_goes_through_the_newest_available_patch_release_of_each_intermediate_minor_version() {

@@ -1,21 +1,18 @@
 //! `muster node remove` and `muster node replace`: prints a plan, requests the removal and follows
 //! it. The removal runs on the servers, so it continues if this command is interrupted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use muster_proto::admin::v1::{
-    ApproveNodeRequest, Cluster, Kind, ListNodesRequest, Node, NodeRequest, RemoveNodesRequest, RemoveNodesResponse,
-    WatchRequest, node_maintenance::Step, put::Item,
+    ApproveNodeRequest, ListNodesRequest, Node, NodeRequest, RemoveNodesRequest, RemoveNodesResponse,
 };
 use muster_proto::enrolment::v1::Phase;
 
 use super::{NodeAction, changed, confirm_nodes, select_nodes};
 use crate::args::{NodeArgs, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs};
-use crate::client::{Client, RetryPolicy, Session, Update, Watch, request_id};
+use crate::client::{Client, Session, request_id};
 use crate::command::fingerprint::{Applicant, confirm_fingerprint};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure, optional};
-use crate::show;
+use crate::{operation, show};
 
 /// Checks whether the node's removal has started and not finished.
 pub(crate) fn is_being_removed(node: &Node) -> bool {
@@ -148,102 +145,12 @@ async fn remove(
     }
     confirm_nodes(if request.replacement.is_some() { "Replace" } else { "Remove" }, nodes, args.yes, console)?;
     request.dry_run = false;
-    let (open, gone): (Vec<Node>, Vec<Node>) =
-        send(session, &request).await?.nodes.into_iter().partition(|node| plan.members.contains(&node.id));
-    gone.iter().try_for_each(|node| changed(node, "removed", console))?;
-    if args.no_wait {
-        open.iter().try_for_each(|node| changed(node, "is being removed", console))?;
-    } else if !open.is_empty() {
-        Box::pin(follow(open, request.replacement.map(|machine| machine.node), session, console)).await?;
-    }
-    console.next("muster get nodes");
+    let RemoveNodesResponse { nodes, operations, .. } = send(session, &request).await?;
+    let mut gone = nodes.iter().filter(|node| !plan.members.contains(&node.id));
+    gone.try_for_each(|node| changed(node, "removed", console))?;
+    operation::finish(&operations, args.no_wait, session, console).await?;
+    console.next(if args.no_wait { "" } else { "muster get nodes" });
     Ok(Exit::Done)
-}
-
-/// The state of the removals that a command is following.
-#[derive(Default)]
-struct Progress {
-    /// The nodes that are not gone yet, as they were when their removal started.
-    open: Vec<Node>,
-    /// The ID of the machine that joins afterwards, until it is Ready.
-    replacement: Option<String>,
-    /// The latest state of those nodes, by ID.
-    nodes: BTreeMap<String, Node>,
-    /// The IDs of the nodes that the watch has shown as being removed. A lagging server shows a node
-    /// as it was before the request.
-    started: BTreeSet<String>,
-    clusters: BTreeMap<String, Cluster>,
-    printed: BTreeSet<String>,
-}
-
-/// Prints the progress of the removals until the nodes are gone and the replacement is Ready.
-async fn follow(
-    open: Vec<Node>,
-    replacement: Option<String>,
-    session: &Session,
-    console: &mut Console,
-) -> Result<(), Failure> {
-    let mut watch = Watch::new(&[Kind::Node, Kind::Cluster], WatchRequest::default());
-    let mut progress = Progress { open, replacement, ..Progress::default() };
-    while !progress.open.is_empty() || progress.replacement.is_some() {
-        match watch.next(session, RetryPolicy::Endless).await? {
-            Update::Put(id, item) => match *item {
-                Item::Node(node)
-                    if progress.replacement.as_ref() == Some(&id) || progress.open.iter().any(|it| it.id == id) =>
-                {
-                    progress.started.extend(is_being_removed(&node).then(|| id.clone()));
-                    progress.nodes.insert(id, node);
-                }
-                Item::Cluster(cluster) => drop(progress.clusters.insert(show::cluster_name(&cluster), cluster)),
-                _ => {}
-            },
-            Update::Removed(_, id) => drop(progress.nodes.remove(&id)),
-            Update::Synced => progress.report(console)?,
-        }
-    }
-    Ok(())
-}
-
-impl Progress {
-    /// Prints what has changed since the last call. Fails if an operation cannot continue.
-    fn report(&mut self, console: &mut Console) -> Result<(), Failure> {
-        for node in self.open.extract_if(.., |node| !self.nodes.contains_key(&node.id)) {
-            changed(&node, "removed", console)?;
-        }
-        let mut lines = BTreeSet::new();
-        for node in self.open.iter().filter(|it| self.started.contains(&it.id)).filter_map(|it| self.nodes.get(&it.id))
-        {
-            if !is_being_removed(node) {
-                return Err(Failure::new(Exit::Failed, format!("the removal of {} was cancelled", plain(&node.name))));
-            }
-            let Some(all) = self.clusters.get(&node.cluster).and_then(|it| it.maintenance.as_ref()) else { continue };
-            if show::step(node) == Step::Failed && !all.stopped.is_empty() {
-                return Err(Failure::new(Exit::Failed, plain(&all.stopped)).with_next(plain(&all.next)));
-            }
-            lines.extend(all.waits.iter().cloned());
-        }
-        if let Some(id) = self.replacement.as_ref().filter(|_| self.open.is_empty()) {
-            let stopped = |why: &str| {
-                let message = format!("the old control plane was removed, but its replacement has not joined: {why}");
-                Err(Failure::new(Exit::Failed, plain(&message))
-                    .with_next(format!("muster describe node {}", plain(id))))
-            };
-            let Some(machine) = self.nodes.get(id) else { return stopped("it is no longer in the fleet") };
-            let is_retried = machine.failure.as_ref().is_some_and(|failure| failure.retry_at.is_some());
-            match machine.phase() {
-                Phase::Ready => {
-                    changed(machine, "joined", console)?;
-                    self.replacement = None;
-                }
-                Phase::PendingApproval | Phase::Denied | Phase::Locked => return stopped(&machine.message),
-                Phase::Failed if !is_retried => return stopped(&machine.message),
-                _ => drop(lines.insert(format!("{}: {}", machine.name, machine.message))),
-            }
-        }
-        lines.difference(&self.printed).for_each(|line| console.info(&plain(line)));
-        self.printed = lines;
-        Ok(())
-    }
 }
 
 /// Drops the records of `nodes`. A rejection does not stop the others.

@@ -51,6 +51,7 @@ impl_mutating_request!(
     ReleaseLockRequest,
     SubmitJobRequest,
     CancelJobRequest,
+    OperationRequest,
     RenewCertificatesRequest,
     UpgradeClusterRequest,
     RestoreClusterRequest,

@@ -129,6 +129,7 @@ names! {
     CreateJoinCommandRequest { cluster: cluster }
     SubmitJobRequest { node: node }
     ListJobsRequest { cluster: cluster_filter, node: node_filter }
+    ListOperationsRequest { cluster: cluster_filter }
     ListLocksRequest { cluster: cluster_filter }
     ReleaseLockRequest { cluster: cluster }
     ListEventsRequest { cluster: cluster_filter }

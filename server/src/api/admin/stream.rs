@@ -39,7 +39,7 @@ impl<T: Send + 'static> StreamSender<T> {
 
     /// Sends one item, or ends the stream with a `TooSlow` error if the queue stays full for
     /// `SEND_TIMEOUT`.
-    pub(super) async fn send_or_cut_off(&self, item: T) -> Result<(), StreamClosed> {
+    pub(crate) async fn send_or_cut_off(&self, item: T) -> Result<(), StreamClosed> {
         timeout(SEND_TIMEOUT, self.send(item)).await.unwrap_or_else(|_| {
             let why = format!("the client read nothing for {SEND_TIMEOUT:?}; watch again from your last revision");
             // Spawned instead of awaited, so that the producer's memory is freed now and not when

@@ -10,13 +10,7 @@ use muster_cluster::{
 };
 use muster_kubeadm::version::NEWEST_MINOR;
 use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
-use muster_state::{
-    Blocker,
-    disruption::Rule,
-    limits,
-    maintenance::MAINTENANCE_JOB_KINDS,
-    record::{JobKind, Node},
-};
+use muster_state::{Blocker, disruption::Rule, limits, maintenance::MAINTENANCE_JOB_KINDS, record::Node};
 
 use super::{Inputs, configuration, format_names, version_of};
 

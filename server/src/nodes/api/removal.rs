@@ -44,7 +44,8 @@ pub(crate) async fn remove(server: &Server, request: Request<RemoveNodesRequest>
         response.warnings = plan.warnings.iter().map(ToString::to_string).collect();
         response.members = plan.members.iter().map(ToString::to_string).collect();
     } else {
-        server.store.propose_for(request, command).await.map_err(propose_status)?;
+        server.store.propose_for(request.clone(), command).await.map_err(propose_status)?;
+        response.operations = crate::operations::api::requested(server, &request);
     }
     response.nodes = before.into_iter().map(|(id, before)| render_node(server, &id, before, false)).collect();
     Ok(Response::new(response))

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, limits,
     message::msg,
+    operation::Kind,
     record::{JobKind, Renewal},
     state::Context,
 };
@@ -44,6 +45,7 @@ impl RenewCertificates {
                 state.refresh_node(id);
             }
         }
+        state.request_operation(Kind::CertificateRenewal, &self.cluster, joined.into_iter().collect());
         let how = self.force.then(msg::even_while_down);
         let text = msg::renewal_requested(&how);
         state.event(false, Reason::JobSubmitted, text, Some(self.cluster.clone()), None);

@@ -55,6 +55,7 @@ impl DeleteCluster {
         let text = msg::cluster_deleted(&name, &nodes.len(), &reason);
         state.event(true, Reason::ClusterDeleted, text, Some(id.clone()), None);
         state.clusters.remove(&id);
+        state.operations.remove(&id);
         sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
         // Revoke instead of deleting, so that a machine with such a token gets a specific error.
         let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);

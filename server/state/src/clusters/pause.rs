@@ -124,6 +124,7 @@ impl State {
             self.changes.push(Change::Node(node.id.clone()));
         }
         for id in self.clusters.keys().cloned().collect::<Vec<_>>() {
+            self.abort_operations(&id, &reason.cause());
             for renewal in self.clusters.get_mut(&id).into_iter().flat_map(|cluster| cluster.renewals.values_mut()) {
                 (renewal.requested, renewal.forced_until_ms) = (false, 0);
             }

@@ -253,7 +253,9 @@ impl SubmitJob {
             return Err(Refusal::invalid("after", msg::invalid_job_dependency()));
         }
         if self.kind == JobKind::RenewCertificates {
-            return state.start_renewal(&self.node, &[Override::Now], self.after);
+            let number = state.start_renewal(&self.node, &[Override::Now], self.after)?;
+            state.request_node_operations(crate::operation::Kind::CertificateRenewal, &[self.node].into());
+            return Ok(number);
         }
         let permit = state.permit(&self.node, self.kind, &[Override::Now])?;
         let number = state.add_job(permit, |job| Job { input, after: self.after, ..job });

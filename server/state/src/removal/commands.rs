@@ -18,6 +18,7 @@ use crate::{
     maintenance::record::{Cycle, Purpose, Step},
     message::{Message, msg},
     nodes::commands::remove,
+    operation::Kind,
     record::{Cluster, Node, Removal, RemovalStage, Replacement},
     state::Context,
 };
@@ -231,7 +232,11 @@ impl StartRemoval {
             state.node_event(true, Reason::MaintenanceRequested, msg::removal_requested(&reason), id);
             state.refresh_node(id);
         }
+        state.request_node_operations(Kind::Removal, &plan.members);
         for cluster in &clusters {
+            if let Some(replacement) = &replacement {
+                state.request_operation(Kind::Replacement, cluster, [replacement.node.clone()].into());
+            }
             state.record_maintenance_progress(cluster);
             state.touch_control_planes(cluster);
         }

@@ -58,7 +58,9 @@ pub struct RestoreMachine {
 
 impl RestoreCluster {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        *state = self.applied_to(state, context)?;
+        let mut next = self.applied_to(state, context)?;
+        next.request_restore_operation(&self.cluster, state);
+        *state = next;
         Ok(())
     }
 

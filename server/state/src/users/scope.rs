@@ -21,6 +21,7 @@ impl State {
         let cluster = |id: &ClusterId| scope.includes(Some(id));
         // The command itself reports or skips a node that no longer exists.
         let node = |id: &NodeId| self.nodes.get(id).is_none_or(|node| scope.includes_node(self, node));
+        let operation = |number: u64| self.operation(number).is_some_and(|it| cluster(&it.cluster));
         let is_allowed = match command {
             Command::UpdateCluster(it) => cluster(&it.id) && it.rollout.iter().all(|it| cluster(&it.cluster)),
             Command::DeleteCluster(it) => cluster(&it.id),
@@ -45,6 +46,8 @@ impl State {
             Command::WipeDisk(it) => node(&it.node),
             Command::SubmitJob(it) => node(&it.node),
             Command::CancelJob(it) => self.job(&it.job).is_none_or(|job| node(&job.node)),
+            Command::CancelOperation(it) => operation(it.operation),
+            Command::RetryOperation(it) => operation(it.operation),
             Command::MaintainNodes(it) => it.nodes.iter().all(node),
             Command::RemovePendingNodes(it) => it.nodes.iter().all(node),
             Command::ApproveNode(it) => return self.check_approval_scope(scope, it),

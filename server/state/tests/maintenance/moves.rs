@@ -64,7 +64,7 @@ fn moves_that_skip_a_safety_step_are_rejected() {
 #[test]
 fn planned_drain_is_rejected_if_a_pause_or_another_drain_comes_first() {
     let mut fleet = Fleet::new();
-    [4, 5].into_iter().for_each(|machine| _ = fleet.world.done(ask(NodeAction::Drain, &id(machine))));
+    [4, 5].into_iter().for_each(|machine| fleet.world.done(ask(NodeAction::Drain, &id(machine))));
     assert!(fleet.refuses(cycle(4, Purpose::Drain)).contains("not yet checked"));
     fleet.world.done(fleet.sync());
     fleet.world.done(steer(MaintenanceAction::Pause));

@@ -154,6 +154,7 @@ fn diskless_node_that_enrols_again_after_a_planned_reboot_is_not_rebooted_a_seco
     fleet.run_to(&id(4), JobKind::Reboot);
     let name = fleet.world.node(&id(4)).placement().map(|place| place.name.clone());
     fleet.world.done(RemoveNode { node: id(4), reason: String::new(), force: false });
+    crate::operations::assert_failed(&fleet.world, muster_state::operation::Kind::Reboot, "its record was dropped");
     let back = fleet.world.pending(8);
     fleet.world.done(ApproveNode { name, pool: Some("workers".into()), ..fleet.world.approval(&back) });
     fleet.world.settle();

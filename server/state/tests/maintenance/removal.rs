@@ -11,10 +11,12 @@ use muster_state::{
         StartRemoval,
     },
     etcd::quorum,
+    operation::Kind,
     record::{ApiNode, EtcdMember, LinkCondition, RemovalStage, WatchedMember},
 };
 
 use super::*;
+use crate::operations::{assert_failed, cancel, outcome, retry};
 
 /// A fleet together with the real state of its cluster.
 struct Model {
@@ -434,4 +436,40 @@ fn replacement_of_a_running_control_plane_and_a_rollout_exclude_each_other() {
     model.fleet.world.done(replace);
     let refusal = model.fleet.world.apply(upgrade(&[NEW])).unwrap_err().to_string();
     assert!(refusal.contains("cp3 is being replaced"), "{refusal}");
+}
+
+#[test]
+fn removal_succeeds_only_if_it_removed_the_node_itself() {
+    let mut model = Model::new();
+    model.fleet.world.done(removal(&[4]));
+    let job = model.run_until(Some(JobKind::Decommission)).unwrap();
+    model.fleet.end(&job, failed("busy"));
+    assert!(model.fleet.world.apply(cancel(&model.fleet.world, Kind::Removal)).is_err());
+    model.fleet.world.done(retry(&model.fleet.world, Kind::Removal));
+    model.run();
+    assert_eq!(outcome(&model.fleet.world, Kind::Removal), "Succeeded");
+
+    model.fleet.has_budget = true;
+    model.fleet.world.done(removal(&[5]));
+    model.run();
+    model.fleet.world.done(muster_state::command::RemoveNode { node: id(5), reason: String::new(), force: false });
+    assert_failed(&model.fleet.world, Kind::Removal, "its record was dropped");
+}
+
+#[test]
+fn replacement_succeeds_when_its_machine_is_ready_and_fails_if_the_removal_is_cancelled() {
+    let mut model = Model::new();
+    model.power_off(&id(3));
+    model.observe();
+    model.fleet.world.done(StartRemoval { replacement: model.replacement("cp3"), ..removal_of_dead(3) });
+    model.run();
+    assert_eq!([Kind::Removal, Kind::Replacement].map(|it| outcome(&model.fleet.world, it)), ["Succeeded", "open"]);
+    model.fleet.world.settle();
+    assert_eq!(outcome(&model.fleet.world, Kind::Replacement), "Succeeded");
+
+    let mut model = Model::new();
+    model.fleet.world.done(StartRemoval { replacement: model.replacement("cp4"), ..removal(&[3]) });
+    model.fleet.world.done(cancel(&model.fleet.world, Kind::Removal));
+    assert_eq!(outcome(&model.fleet.world, Kind::Removal), "Cancelled");
+    assert_failed(&model.fleet.world, Kind::Replacement, "its record was dropped");
 }

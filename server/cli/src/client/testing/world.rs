@@ -15,6 +15,8 @@ pub(crate) struct World {
     pub(crate) node_updates: Vec<Node>,
     pub(crate) tokens: Vec<Token>,
     pub(crate) locks: Vec<ClusterLock>,
+    /// The operations. A watch sends all entries with its ID, in order.
+    pub(crate) operations: Vec<Operation>,
     pub(crate) events: Vec<Event>,
     pub(crate) logs: Vec<LogLine>,
     pub(crate) audit: Vec<String>,

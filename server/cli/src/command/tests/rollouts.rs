@@ -2,8 +2,8 @@
 
 use muster_proto::admin::v1::condition::Status::{False, True};
 use muster_proto::admin::v1::{
-    ApplyClusterResponse, ClusterConfiguration, ClusterMaintenance, NodeMaintenance, Rollout, RolloutPlan,
-    node_maintenance::Step, rollout::Stage,
+    ApplyClusterResponse, ClusterConfiguration, ClusterMaintenance, NodeMaintenance, Operation, Rollout, RolloutPlan,
+    node_maintenance::Step, operation::Outcome,
 };
 
 use super::*;
@@ -19,6 +19,7 @@ spec:
 ";
 const SECRET: &str = "correct horse battery staple";
 const CHANGE: &str = "spec.files: /etc/kubernetes/files/key added (control-plane restart)";
+const PROGRESS: &str = "generation 2: kubelets, 1 of 3 machines";
 const KEEP: &str = "kubeadm:\n  kubelet:\n    maxPods: 200";
 
 /// Writes the cluster file and the source of its managed file. Returns the `apply` command line.
@@ -143,18 +144,18 @@ async fn reboot_prompt_warns_if_the_cluster_endpoint_points_directly_at_the_node
 async fn waiting_for_a_ready_cluster_shows_rollout_progress_and_fails_if_it_stops_or_is_cancelled() {
     let world = |stopped: &str| {
         let mut world = mk_running(disruptive());
-        let stages = vec![Stage { name: "kubelets".into(), generation: 2, ..Stage::default() }];
-        let rollout = Some(Rollout { generation: 2, stages, machines: 3, machines_done: 1, ..Rollout::default() });
-        let (stopped, next) = (stopped.to_owned(), "muster node retry w1".to_owned());
-        world.clusters[0].maintenance = Some(ClusterMaintenance { rollout, stopped, next, ..Default::default() });
+        let rollout = Some(Rollout { generation: 2, ..Rollout::default() });
+        world.clusters[0].maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
+        let (stage, stopped, next) = (PROGRESS.into(), stopped.to_owned(), "muster node retry w1".to_owned());
+        let (id, r#type) = ("op-1".into(), "configuration-change".into());
+        world.operations = vec![Operation { id, r#type, stage, stopped, next, ..Operation::default() }];
         world
     };
-    let progress = "configuration generation 2: kubelets, 1 of 3 machines";
-    run_until("wait cluster/prod --for ready", world(""), |written| written.err().contains(progress)).await;
+    run_until("wait cluster/prod --for ready", world(""), |written| written.err().contains(PROGRESS)).await;
     assert_eq!(run("wait cluster/prod --for workers=0", world("")).await.outcome, Ok(Exit::Done));
 
     let stopped = run("wait cluster/prod --for ready", world("w1 failed")).await;
-    let expected = Failure::new(Exit::Failed, "the rollout has stopped: w1 failed").with_next("muster node retry w1");
+    let expected = Failure::new(Exit::Failed, "w1 failed").with_next("muster node retry w1");
     assert_eq!(stopped.failure(), &expected);
 
     let mut cancelled = mk_running(disruptive());
@@ -179,4 +180,21 @@ async fn drifted_cluster_is_not_ready_and_its_description_shows_how_to_preserve_
     }
     let described = run("cluster describe prod", world()).await.out;
     assert!(described.contains("n1: maxPods is 200") && described.contains("\n      maxPods: 200\n"), "{described}");
+}
+
+#[tokio::test]
+async fn waiting_for_a_version_requires_a_successful_upgrade_and_the_running_version() {
+    let world = |outcome: Outcome, running: &str| {
+        let mut world = mk_running(disruptive());
+        let rollout = Some(Rollout { to: "v1.37.0".into(), ended: ago(1), ..Rollout::default() });
+        world.clusters[0].maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
+        world.clusters[0].running_version = running.into();
+        let (id, r#type, outcome) = ("op-1".into(), "upgrade".into(), outcome.into());
+        world.operations = vec![Operation { id, r#type, done: true, outcome, ..Operation::default() }];
+        world
+    };
+    let line = "wait cluster/prod --for version=v1.37.0";
+    assert_eq!(run(line, world(Outcome::Succeeded, "v1.37.0")).await.outcome, Ok(Exit::Done));
+    assert_eq!(run(line, world(Outcome::Failed, "v1.37.0")).await.failure().exit, Exit::Failed);
+    run_until(line, world(Outcome::Succeeded, "v1.36.2"), |written| written.err().contains("runs v1.36.2")).await;
 }

@@ -11,6 +11,7 @@ use crate::{
         record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
+    operation::Kind,
     record::Node,
     state::Context,
 };
@@ -54,6 +55,18 @@ pub enum NodeAction {
     Retry,
 }
 
+impl NodeAction {
+    /// Returns the kind of operation that the action starts, if any.
+    fn kind(self) -> Option<Kind> {
+        match self {
+            Self::Drain => Some(Kind::Drain),
+            Self::Reboot => Some(Kind::Reboot),
+            Self::Uncordon => Some(Kind::Uncordon),
+            Self::Skip | Self::Retry => None,
+        }
+    }
+}
+
 impl MaintainNodes {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         for id in &self.nodes {
@@ -86,6 +99,7 @@ impl MaintainNodes {
             }
             state.refresh_node(id);
         }
+        self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes));
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
         for cluster in clusters {
             state.event(false, Reason::MaintenanceRequested, text.clone(), Some(cluster.clone()), only.cloned());
@@ -175,6 +189,7 @@ impl MaintainNodes {
                 // Drain again: new Pods may have arrived, or other options may have left some.
                 if cycle.step == Step::Held {
                     cycle.enter(Step::Draining, now_ms);
+                    cycle.drained_ms = 0;
                 }
             }
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),

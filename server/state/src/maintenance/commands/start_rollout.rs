@@ -8,7 +8,7 @@ use crate::{
     limits,
     maintenance::record::{Purpose, Rollout, RolloutOptions, Stage},
     message::{Message, ToMessage, msg},
-    record::{Cluster, JobKind, Node},
+    record::{Cluster, JobKind, Node, Outcome},
     state::Context,
 };
 
@@ -108,6 +108,7 @@ impl StartRollout {
     pub(crate) fn start(self, state: &mut State, now_ms: u64) {
         let Ok(cluster) = state.cluster(&self.cluster) else { return };
         if self.is_running(cluster) {
+            state.request_rollout_operation(&self.cluster);
             return self.update_options(state);
         }
         let generations = self.generations(state, cluster);
@@ -143,6 +144,7 @@ impl StartRollout {
             cluster.maintenance.automatic_blocker.clear();
         }
         state.event(false, Reason::RolloutStarted, text, Some(id.clone()), None);
+        state.request_rollout_operation(&id);
         enter_stage(state, &id, Stage::Check);
         state.record_maintenance_progress(&id);
     }
@@ -200,7 +202,8 @@ fn end_running_rollout(state: &mut State, id: &ClusterId) {
     let now_ms = state.now_ms;
     let Some(running) = state.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
     running.ended_ms = now_ms;
-    let text = msg::rollout_replaced(&running.target());
+    let (kind, text) = (running.kind(), msg::rollout_replaced(&running.target()));
+    state.end_operations(id, |operation| operation.kind == kind, &Outcome::Failed(text.clone()));
     for id in state.nodes_of(id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
         let Some(node) = state.nodes.get_mut(&id) else { continue };
         // A failed update was rolled back, so the node must not stay cordoned. If it is not Ready,

@@ -16,6 +16,8 @@ use muster_state::{
         AdvanceMaintenance, CheckUpdate, MaintenanceAction, MaintenanceMove, NodeAction, RecordDrain, RecordInspection,
     },
     maintenance::record::{Cycle, MaintenanceRequest, Position, Purpose, Stage, Step},
+    operation::Kind,
+    record::{Operation, Outcome, Target},
 };
 
 use super::plain;
@@ -58,6 +60,8 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("CheckVirtualIp", plain(check_address)),
         ("AdvanceInstall", plain(muster_state::command::AdvanceInstall { node: "n1".into(), action: install })),
         ("WipeDisk", plain(wipe)),
+        ("CancelOperation", plain(muster_state::command::CancelOperation { operation: 7 })),
+        ("RetryOperation", plain(muster_state::command::RetryOperation { operation: 7, by_administrator: false })),
         ("StartRollout", plain(with_files)),
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
@@ -87,6 +91,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("CheckVirtualIp", Reply::CheckVirtualIp((1, 3))),
         ("AdvanceInstall", Reply::AdvanceInstall(())),
         ("WipeDisk", Reply::WipeDisk(())),
+        ("CancelOperation", Reply::CancelOperation(())),
+        ("RetryOperation", Reply::RetryOperation(())),
         ("RecordDrain", Reply::RecordDrain(())),
         ("RecordInspection", Reply::RecordInspection(())),
         ("RecordClock", Reply::RecordClock(())),
@@ -98,6 +104,12 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(MaintenanceAction::Pause));
+    let target = Target { name: "w1".into(), since_ms: 1, outcome: Some(Outcome::Failed("gone".into())) };
+    world.state.last_operation += 1;
+    let all = world.state.operations.get_mut(&"c1".into()).expect("the upgrade");
+    let (number, outcome, targets) =
+        (world.state.last_operation, target.outcome.clone(), [("n1".into(), target)].into());
+    all.push(Operation { number, kind: Kind::Reboot, targets, outcome, ..all[0].clone() });
     let last = Cycle::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
     (own.request, own.last) = (

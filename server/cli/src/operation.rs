@@ -1,0 +1,106 @@
+//! `muster operation`: lists, describes, waits for, cancels and retries operations of any kind.
+
+mod output;
+mod wait;
+
+use clap::Subcommand;
+use muster_proto::admin::v1::{GetOperationRequest, ListOperationsRequest, Operation, OperationRequest};
+
+use crate::client::{Session, request_id};
+use crate::command::get::{Item as _, show};
+use crate::console::{Console, plain};
+use crate::exit::Failure;
+pub(crate) use wait::{finish, follow};
+
+/// Subcommands of `muster operation`.
+#[derive(Debug, Subcommand)]
+pub enum OperationCommand {
+    /// List running and recently finished operations
+    List,
+    /// Show an operation's progress or outcome, and its result for each node
+    Describe {
+        /// Operation ID, e.g. op-17
+        operation: String,
+    },
+    /// Show an operation's progress until it ends or stops; exits with 0 only if it succeeds
+    Wait {
+        /// Operation ID, e.g. op-17
+        operation: String,
+    },
+    /// Cancel what an operation has not done yet; nothing is rolled back
+    Cancel {
+        /// Operation ID, e.g. op-17
+        operation: String,
+        /// Skip the confirmation prompt
+        #[arg(short, long)]
+        yes: bool,
+    },
+    /// Repeat the failed steps of an operation that has stopped
+    Retry {
+        /// Operation ID, e.g. op-17
+        operation: String,
+    },
+}
+
+pub(super) async fn run(
+    command: OperationCommand,
+    session: &Session,
+    cluster: Option<&str>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    match command {
+        OperationCommand::List => show(&list(cluster.unwrap_or_default(), session).await?, false, console),
+        OperationCommand::Describe { operation } => {
+            let operation = get(&operation, session).await?;
+            print(&operation, &output::fields(&operation).render(), console)?;
+            console.next(&plain(&operation.next));
+            Ok(())
+        }
+        OperationCommand::Wait { operation } => {
+            finish(&[get(&operation, session).await?], false, session, console).await
+        }
+        OperationCommand::Cancel { operation, yes } => {
+            cancel(&get(&operation, session).await?, yes, session, console).await
+        }
+        OperationCommand::Retry { operation } => {
+            let request = OperationRequest { request_id: request_id(), operation: get(&operation, session).await?.id };
+            let retried =
+                session.call(async |client| client.operations().retry_operation(request.clone()).await).await?;
+            finish(&[retried], true, session, console).await
+        }
+    }
+}
+
+async fn get(id: &str, session: &Session) -> Result<Operation, Failure> {
+    let request = GetOperationRequest { operation: id.trim_start_matches("operation/").to_owned() };
+    session.call(async |client| client.operations().get_operation(request.clone()).await).await
+}
+
+/// Returns the operations of `cluster`, or of all clusters if it is empty, oldest first.
+pub(crate) async fn list(cluster: &str, session: &Session) -> Result<Vec<Operation>, Failure> {
+    let request = ListOperationsRequest { cluster: cluster.to_owned(), ..ListOperationsRequest::default() };
+    Ok(session.call(async |client| client.operations().list_operations(request.clone()).await).await?.items)
+}
+
+/// Returns the cluster's newest operation of one of these `types`.
+pub(crate) async fn newest(cluster: &str, types: &[&str], session: &Session) -> Result<Option<Operation>, Failure> {
+    Ok(list(cluster, session).await?.into_iter().rfind(|operation| types.contains(&operation.r#type.as_str())))
+}
+
+/// Cancels an operation after the user has confirmed that.
+pub(crate) async fn cancel(
+    operation: &Operation,
+    yes: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let Operation { id, r#type: kind, cluster, .. } = operation;
+    console.confirm(&plain(&format!("Cancel {id}, the {kind} in cluster {cluster}? Nothing is rolled back.")), yes)?;
+    let request = OperationRequest { request_id: request_id(), operation: id.clone() };
+    let cancelled = session.call(async |client| client.operations().cancel_operation(request.clone()).await).await?;
+    print(&cancelled, &plain(&format!("{} cancelled; running jobs run to completion", cancelled.name())), console)
+}
+
+fn print(operation: &Operation, text: &str, console: &mut Console) -> Result<(), Failure> {
+    console.print_result("Operation", operation, &plain(&operation.name()), text)
+}

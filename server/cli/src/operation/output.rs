@@ -1,0 +1,78 @@
+//! Formatting of operations.
+
+use jiff::Timestamp;
+use muster_proto::admin::v1::{Operation, operation::Outcome};
+
+use crate::command::get::Item;
+use crate::console::{CellColour, Table, age, format_timestamp};
+use crate::show::{Columns, Fields};
+
+const COLUMNS: Columns = Columns { all: "ID CLUSTER KIND NODES STATE AGE REQUESTER MESSAGE", narrow: 7 };
+
+fn state(operation: &Operation) -> &'static str {
+    match (operation.done, operation.stopped.is_empty()) {
+        (true, _) => operation.outcome().as_str_name(),
+        (false, true) => "Running",
+        (false, false) => "Stopped",
+    }
+}
+
+fn requester(operation: &Operation) -> String {
+    if operation.requester.is_empty() { "(Muster)".to_owned() } else { operation.requester.clone() }
+}
+
+impl Item for Operation {
+    const KIND: &'static str = "Operation";
+    const LIST: &'static str = "OperationList";
+
+    fn name(&self) -> String {
+        format!("operation/{}", self.id)
+    }
+
+    fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
+        let mut table = COLUMNS.table(wide);
+        for it in items {
+            let done = it.targets.iter().filter(|target| target.outcome() == Outcome::Succeeded).count();
+            let nodes = match &it.targets[..] {
+                [] => "all".to_owned(),
+                [only] => only.node_name.clone(),
+                all => format!("{done}/{}", all.len()),
+            };
+            let message = [&it.message, &it.stopped, &it.stage].into_iter().find(|text| !text.is_empty());
+            let (id, cluster, kind, age) =
+                (it.id.clone(), it.cluster.clone(), it.r#type.clone(), age(it.created.as_ref(), now));
+            let cells =
+                [id, cluster, kind, nodes, state(it).into(), age, requester(it), message.cloned().unwrap_or_default()];
+            let is_bad = it.outcome() == Outcome::Failed || !it.stopped.is_empty();
+            table.row(COLUMNS.cut(wide, cells)).highlight("STATE", is_bad.then_some(CellColour::Bad));
+        }
+        table
+    }
+
+    fn next(&self) -> &str {
+        &self.next
+    }
+}
+
+/// Returns the fields of `muster operation describe`.
+pub(super) fn fields(operation: &Operation) -> Fields {
+    let mut fields = Fields::default();
+    fields.add("ID", &operation.id).add("Kind", &operation.r#type).add("Cluster", &operation.cluster);
+    fields.add("Requester", requester(operation)).add("Started", format_timestamp(operation.created.as_ref()));
+    fields.add("State", state(operation));
+    if operation.done {
+        fields.add("Ended", format_timestamp(operation.ended.as_ref())).add("Outcome", &operation.message);
+    } else {
+        fields.add("Stage", &operation.stage).add("Retries", operation.retries.to_string());
+        fields.add("Stopped", &operation.stopped);
+    }
+    operation.waits.iter().for_each(|wait| _ = fields.add("Now", wait));
+    let mut table = Table::new(["NODE", "OUTCOME", "MESSAGE"]);
+    for target in &operation.targets {
+        table.row([target.node_name.clone(), target.outcome().as_str_name().to_owned(), target.message.clone()]);
+    }
+    if !operation.targets.is_empty() {
+        fields.section("Nodes").block(&table.render(false));
+    }
+    fields
+}

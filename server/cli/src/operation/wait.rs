@@ -1,0 +1,86 @@
+//! Waits for operations. The servers describe the progress and the outcome, so no code here depends
+//! on an operation's kind. An operation continues if the waiting command is interrupted.
+
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
+
+use muster_proto::admin::v1::{GetOperationRequest, Operation, operation::Outcome};
+
+use crate::client::Session;
+use crate::command::get::Item as _;
+use crate::console::{Console, plain};
+use crate::exit::{Exit, Failure};
+
+/// How long an operation may be stopped for a transient reason before the wait fails.
+const TRANSIENT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Waits for each of `operations` and prints its outcome. With `no_wait`, prints only its ID and the
+/// command that waits for it.
+///
+/// # Errors
+/// See [`follow`].
+pub(crate) async fn finish(
+    operations: &[Operation],
+    no_wait: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    for operation in operations {
+        if no_wait {
+            super::print(
+                operation,
+                &plain(&format!("{} ({}) is running", operation.name(), operation.r#type)),
+                console,
+            )?;
+            console.next(&plain(&format!("muster operation wait {}", operation.id)));
+        } else {
+            let ended = follow(&operation.id, session, console).await?;
+            super::print(&ended, &plain(&ended.message), console)?;
+        }
+    }
+    Ok(())
+}
+
+/// Prints the progress of the operation `id` until it has succeeded, and returns it.
+///
+/// # Errors
+/// Fails if the operation ends with any other outcome, or stops until a user acts.
+pub(crate) async fn follow(id: &str, session: &Session, console: &mut Console) -> Result<Operation, Failure> {
+    let request = GetOperationRequest { operation: id.to_owned() };
+    let open = async || session.call(async |client| client.operations().watch_operation(request.clone()).await).await;
+    let (mut last, mut stopped_since) = (Operation::default(), None::<Instant>);
+    let each = |now: Operation, console: &mut Console| {
+        print_changes(&last, &now, console)?;
+        stopped_since = (!now.stopped.is_empty()).then(|| stopped_since.unwrap_or_else(Instant::now));
+        let ends =
+            now.done || stopped_since.is_some_and(|since| !now.transient || since.elapsed() >= TRANSIENT_TIMEOUT);
+        last = now;
+        Ok(if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    };
+    Box::pin(session.follow(open, console, each)).await?;
+    let describe = format!("muster operation describe {id}");
+    let (message, next) = match (last.done, last.outcome()) {
+        (true, Outcome::Succeeded) => return Ok(last),
+        (true, _) => (&last.message, &describe),
+        (false, _) => (&last.stopped, &last.next),
+    };
+    Err(Failure::new(Exit::Failed, plain(message)).with_next(plain(next)))
+}
+
+fn print_changes(before: &Operation, now: &Operation, console: &mut Console) -> Result<(), Failure> {
+    if now.stage != before.stage && !now.stage.is_empty() {
+        console.info(&plain(&format!("{} ({}): {}", now.id, now.r#type, now.stage)));
+    }
+    now.waits.iter().filter(|line| !before.waits.contains(line)).for_each(|line| console.info(&plain(line)));
+    let known: BTreeSet<_> = before.targets.iter().map(|target| (&target.node, target.outcome)).collect();
+    for target in now.targets.iter().filter(|target| !known.contains(&(&target.node, target.outcome))) {
+        let (name, message) = (plain(&target.node_name), plain(&target.message));
+        match target.outcome() {
+            Outcome::Pending => {}
+            Outcome::Succeeded if console.is_human_readable() => console.data(&format!("node/{name} {message}"))?,
+            _ => console.info(&format!("{name}: {message}")),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,131 @@
+//! RPCs that list, watch, cancel and retry operations.
+
+use std::time::Duration;
+
+use muster_proto::admin::v1::{GetOperationRequest, ListOperationsRequest, Operation, OperationList, OperationRequest};
+use muster_state::{
+    Request as StateRequest, State,
+    command::{CancelOperation, RetryOperation},
+    record::{self, UserScope},
+};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::{Request, Response, Status};
+
+use super::wire::Renderer;
+use crate::{
+    api::{
+        admin::{
+            RpcResult,
+            call::{read_mutation, read_request, workers_only},
+            confine::scope,
+            page::page,
+            resolve,
+            stream::{self, ResponseStream},
+        },
+        status::{operation_status, propose_status, read_status},
+    },
+    context::{OperationError, Server},
+};
+
+/// The maximum interval between two messages of a watch. Some waits end without a change of the state.
+const HEARTBEAT: Duration = Duration::from_secs(2);
+/// The minimum interval between two renderings for a watch.
+const RENDER_INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// A watch pauses this many times as long as its last rendering took, which blocks the state machine.
+const RENDER_PAUSE_FACTOR: u32 = 20;
+
+pub(crate) fn list(server: &Server, request: Request<ListOperationsRequest>) -> RpcResult<OperationList> {
+    let (scope, body, now_ms) = (scope(server, &request)?, read_request(request)?, server.store.now_ms());
+    server.store.read(|state| {
+        let only = (!body.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &body.cluster));
+        let only = only.transpose().map_err(operation_status)?;
+        let clusters = state.operations.iter().filter(|(id, _)| only.is_none_or(|only| only.id == **id));
+        let mut all: Vec<&record::Operation> =
+            clusters.filter(|(id, _)| scope.includes(Some(id))).flat_map(|(_, all)| all).collect();
+        all.sort_by_key(|operation| operation.number);
+        let (key, mut renderer) =
+            (|it: &&record::Operation| format!("{:020}", it.number), Renderer::new(state, now_ms));
+        let (items, next_page_token) = page(all, (body.page_size, &body.page_token), key, |it| renderer.render(it));
+        Ok(Response::new(OperationList { items, next_page_token }))
+    })
+}
+
+pub(crate) async fn get(server: &Server, request: Request<GetOperationRequest>) -> RpcResult<Operation> {
+    let number = find(server, scope(server, &request)?, &request.get_ref().operation).await?;
+    view(server, number).map(Response::new)
+}
+
+pub(crate) async fn watch(
+    server: &Server,
+    request: Request<GetOperationRequest>,
+) -> RpcResult<ResponseStream<Operation>> {
+    let (number, own) = (find(server, scope(server, &request)?, &request.get_ref().operation).await?, server.clone());
+    Ok(stream::start(&server.stopping, move |reader| async move {
+        let (mut changes, mut sent) = (own.store.watch(|_| true), (Operation::default(), Instant::now()));
+        loop {
+            let started = Instant::now();
+            let now = match view(&own, number) {
+                Ok(now) => now,
+                Err(status) => return Err(reader.fail(status).await),
+            };
+            let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN);
+            if now != sent.0 || sent.1.elapsed() >= HEARTBEAT {
+                reader.send_or_cut_off(now.clone()).await?;
+                sent = (now, Instant::now());
+            }
+            // A server without quorum may never learn the outcome, so the client must try another.
+            if sent.0.done || own.store.unconfirmed_for().is_some() {
+                return Ok(());
+            }
+            sleep(pause).await;
+            let _ = timeout(HEARTBEAT, changes.changed()).await;
+        }
+    }))
+}
+
+pub(crate) async fn cancel(server: &Server, request: Request<OperationRequest>) -> RpcResult<Operation> {
+    let (request, body) = read_mutation(server, request)?;
+    let operation = find(server, request.scope.clone(), &body.operation).await?;
+    server.store.propose_for(request, CancelOperation { operation }).await.map_err(propose_status)?;
+    view(server, operation).map(Response::new)
+}
+
+pub(crate) async fn retry(server: &Server, request: Request<OperationRequest>) -> RpcResult<Operation> {
+    let by_administrator = !workers_only(server, &request);
+    let (request, body) = read_mutation(server, request)?;
+    let operation = find(server, request.scope.clone(), &body.operation).await?;
+    server.store.propose_for(request, RetryOperation { operation, by_administrator }).await.map_err(propose_status)?;
+    view(server, operation).map(Response::new)
+}
+
+/// Renders the operations that `request` has started or continued. Call this after its command was applied.
+pub(crate) fn requested(server: &Server, request: &StateRequest) -> Vec<Operation> {
+    let now_ms = server.store.now_ms();
+    server.store.read(|state| {
+        let mut renderer = Renderer::new(state, now_ms);
+        state.requested_operations(request).filter_map(|operation| renderer.render(operation)).collect()
+    })
+}
+
+/// Returns the response of an RPC that starts operations. See [`requested`].
+pub(crate) fn response(server: &Server, request: &StateRequest) -> Response<OperationList> {
+    Response::new(OperationList { items: requested(server, request), ..OperationList::default() })
+}
+
+/// Resolves an ID within `scope`. The read is linearizable, because another server may have just
+/// started or retried the operation.
+async fn find(server: &Server, scope: UserScope, id: &str) -> Result<u64, Status> {
+    let number = id.strip_prefix("op-").and_then(|number| number.parse().ok());
+    let find = |state: &State| Some(state.operation(number?).filter(|it| scope.includes(Some(&it.cluster)))?.number);
+    server.store.linearizable_read(find).await.map_err(|error| read_status(&error))?.ok_or_else(|| not_found(id))
+}
+
+fn view(server: &Server, number: u64) -> Result<Operation, Status> {
+    let now_ms = server.store.now_ms();
+    let found = server.store.read(|state| Renderer::new(state, now_ms).render(state.operation(number)?));
+    found.ok_or_else(|| not_found(&format!("op-{number}")))
+}
+
+fn not_found(id: &str) -> Status {
+    operation_status(OperationError::NotFound(format!("there is no operation {id:?}; see `muster operation list`")))
+}

@@ -1,0 +1,152 @@
+//! Renders operations for the admin API. Their progress is derived from the features' records.
+
+use std::collections::BTreeMap;
+
+use muster_proto::admin::v1::{
+    ClusterMaintenance, Operation as Wire,
+    control_plane_certificates::Renewal,
+    node_maintenance::Step,
+    operation::{Outcome as WireOutcome, Target},
+};
+use muster_state::{
+    ClusterId, State,
+    operation::Kind,
+    record::{Cluster, Node, Operation, Outcome},
+};
+
+use crate::{api::wire::time::timestamp, certificate_renewal, maintenance, restore};
+
+/// The maximum number of nodes whose activities are listed.
+const LISTED_WAITS_MAX: usize = 8;
+
+/// Renders operations, and plans each cluster's maintenance at most once for all of them.
+pub(super) struct Renderer<'a> {
+    state: &'a State,
+    now_ms: u64,
+    maintenance: BTreeMap<ClusterId, ClusterMaintenance>,
+}
+
+fn outcome(outcome: Option<&Outcome>) -> (i32, String) {
+    let kind = match outcome {
+        None => WireOutcome::Pending,
+        Some(Outcome::Succeeded(_)) => WireOutcome::Succeeded,
+        Some(Outcome::Failed(_)) => WireOutcome::Failed,
+        Some(Outcome::Cancelled(_)) => WireOutcome::Cancelled,
+        Some(Outcome::Aborted(_)) => WireOutcome::Aborted,
+    };
+    (kind.into(), outcome.map(|outcome| outcome.message().to_string()).unwrap_or_default())
+}
+
+impl<'a> Renderer<'a> {
+    pub(super) fn new(state: &'a State, now_ms: u64) -> Self {
+        Self { state, now_ms, maintenance: BTreeMap::new() }
+    }
+
+    pub(super) fn render(&mut self, operation: &Operation) -> Option<Wire> {
+        let cluster = self.state.clusters.get(&operation.cluster)?;
+        let mut wire = Wire {
+            id: operation.id(),
+            r#type: operation.kind.to_string(),
+            cluster: cluster.spec.name.clone(),
+            requester: operation.requester.clone().unwrap_or_default(),
+            created: timestamp(operation.created_ms),
+            ended: timestamp(operation.ended_ms),
+            done: !operation.is_open(),
+            ..Wire::default()
+        };
+        (wire.outcome, wire.message) = outcome(operation.outcome.as_ref());
+        for (id, target) in &operation.targets {
+            let (outcome, message) = outcome(target.outcome.as_ref());
+            wire.targets.push(Target { node: id.to_string(), node_name: target.name.clone(), outcome, message });
+        }
+        wire.targets.sort_by(|one, other| one.node_name.cmp(&other.node_name));
+        if operation.is_open() {
+            self.add_progress(&mut wire, cluster, operation);
+        }
+        Some(wire)
+    }
+
+    fn add_progress(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+        match operation.kind {
+            Kind::Upgrade | Kind::ConfigurationChange => self.rollout(wire, cluster),
+            Kind::Drain | Kind::Reboot | Kind::Uncordon | Kind::Removal => self.cycles(wire, cluster, operation),
+            Kind::CertificateRenewal => self.renewal(wire, cluster, operation),
+            Kind::Restore => self.restore(wire, cluster),
+            // Other kinds describe their nodes in the state crate.
+            _ => self.statuses(wire, operation),
+        }
+        wire.retries = self.state.operation_retries(operation);
+        if !wire.stopped.is_empty() {
+            let done = wire.targets.iter().filter(|target| target.outcome() == WireOutcome::Succeeded).count();
+            let count = (wire.targets.len() > 1).then(|| format!(" after {done} of {} nodes", wire.targets.len()));
+            let kind = wire.r#type.replace('-', " ");
+            wire.stopped = format!("the {kind} has stopped{}: {}", count.unwrap_or_default(), wire.stopped);
+        }
+    }
+
+    fn maintenance(&mut self, cluster: &Cluster) -> ClusterMaintenance {
+        let render = || maintenance::wire::of_cluster(self.state, cluster, self.now_ms).unwrap_or_default();
+        self.maintenance.entry(cluster.id.clone()).or_insert_with(render).clone()
+    }
+
+    fn rollout(&mut self, wire: &mut Wire, cluster: &Cluster) {
+        let ClusterMaintenance { rollout, waits, stopped, next, .. } = self.maintenance(cluster);
+        (wire.waits, wire.stopped, wire.next) = (waits, stopped, next);
+        let rollout = rollout.unwrap_or_default();
+        let Some(stage) = rollout.stages.last() else { return };
+        let pass =
+            if stage.generation == 0 { stage.version.clone() } else { format!("generation {}", stage.generation) };
+        let count = format!(", {} of {} machines", rollout.machines_done, rollout.machines);
+        wire.stage = format!("{pass}: {}{}", stage.name, if stage.name == "kubelets" { &count } else { "" });
+    }
+
+    fn cycles(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+        let (state, all) = (self.state, self.maintenance(cluster));
+        let nodes = state.pending_nodes(operation).filter_map(|node| maintenance::wire::of_node(state, node));
+        let Some(node) = nodes.max_by_key(|it| (it.step() == Step::Failed, it.step() != Step::Queued)) else { return };
+        if node.step() == Step::Failed && operation.kind != Kind::Uncordon {
+            (wire.stopped, wire.next) = (all.stopped, all.next);
+        }
+        let is_removed = operation.kind == Kind::Removal;
+        wire.stage = if is_removed { node.removal_stage } else { node.step().as_str_name().to_lowercase() };
+        wire.waits = all.waits;
+    }
+
+    fn renewal(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+        let mut planes = certificate_renewal::wire::render(self.state, cluster, self.now_ms);
+        planes.retain(|plane| operation.is_pending(&plane.node.as_str().into()));
+        for plane in &planes {
+            let status = if plane.renewal() == Renewal::Running { "being renewed" } else { "queued" };
+            let status = if plane.message.is_empty() { status } else { &plane.message };
+            wire.waits.push(format!("{}: {status}", plane.node_name));
+        }
+        let continues = planes.iter().any(|plane| matches!(plane.renewal(), Renewal::Waiting | Renewal::Running));
+        let first = planes.iter().min_by_key(|plane| plane.renewal() != Renewal::Failed).filter(|_| !continues);
+        if let Some(plane) = first {
+            wire.stopped = format!("{}: {}; it continues when possible", plane.node_name, plane.message);
+            wire.next.clone_from(&plane.next);
+        }
+    }
+
+    fn restore(&self, wire: &mut Wire, cluster: &Cluster) {
+        let Some(status) = restore::wire::status(self.state, cluster, self.now_ms) else { return };
+        wire.stage = status.stage().as_str_name().to_lowercase();
+        if status.blocked {
+            (wire.stopped, wire.transient) = (status.message.clone(), true);
+            wire.next = format!("fix the problem, then: muster cluster restore {}", cluster.spec.name);
+        }
+        wire.waits.extend(Some(status.message).filter(|message| !message.is_empty()));
+    }
+
+    fn statuses(&self, wire: &mut Wire, operation: &Operation) {
+        let status = |node: &Node| Some((node.label(), self.state.target_status(operation, node)?));
+        for (name, (text, has_failed)) in self.state.pending_nodes(operation).filter_map(status) {
+            if has_failed && wire.stopped.is_empty() {
+                wire.stopped = format!("{name}: {text}");
+                wire.next =
+                    format!("muster describe node {name}, and once it is fixed: muster operation retry {}", wire.id);
+            }
+            wire.waits.extend((wire.waits.len() < LISTED_WAITS_MAX).then(|| format!("{name}: {text}")));
+        }
+    }
+}

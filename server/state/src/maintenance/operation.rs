@@ -1,0 +1,179 @@
+//! Rollouts, drains, reboots and uncordons as operations.
+
+use std::collections::BTreeSet;
+
+use muster_cluster::{maintenance::drain::DrainOptions, release::VersionNumbers};
+
+use super::record::{self, Cycle, Purpose, Step};
+use crate::{
+    ClusterId, NodeId, Refusal, State,
+    command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction},
+    message::{Message, msg},
+    operation::{Kind, Work, nothing_to_retry},
+    record::{Cluster, Node, Operation, Outcome, Target},
+    state::Context,
+};
+
+impl record::Rollout {
+    pub(crate) fn kind(&self) -> Kind {
+        if self.releases.is_empty() { Kind::ConfigurationChange } else { Kind::Upgrade }
+    }
+}
+
+impl State {
+    /// Returns the nodes that the cluster's running or last rollout does not update, each with the reason.
+    pub fn left_behind<'a>(&'a self, cluster: &'a Cluster) -> Vec<(&'a Node, Message)> {
+        let Some(rollout) = &cluster.maintenance.rollout else { return Vec::new() };
+        // A user may skip only the health gates of a node that is already updated.
+        let is_outdated = |node: &Node| {
+            cluster.generation_of(node) < rollout.last_generation
+                || !(rollout.releases.is_empty() || node.runs_at_least(VersionNumbers::of(rollout.to())))
+        };
+        let skipped = self.nodes_of(&cluster.id).filter(|node| node.maintenance.skipped_in == rollout.number);
+        let why =
+            |node: &Node| node.maintenance.tolerated_failure.clone().or_else(|| is_outdated(node).then(msg::skipped));
+        skipped.filter_map(|node| Some((node, why(node)?))).collect()
+    }
+
+    /// Records that the current command starts or continues the cluster's running rollout.
+    pub(super) fn request_rollout_operation(&mut self, id: &ClusterId) {
+        if let Some(kind) = self.clusters.get(id).and_then(|it| it.maintenance.running()).map(record::Rollout::kind) {
+            self.request_operation(kind, id, BTreeSet::new());
+        }
+    }
+}
+
+pub(crate) struct Rollout;
+
+impl Work for Rollout {
+    fn outcome(&self, state: &State, cluster: &Cluster) -> Option<Outcome> {
+        let rollout = cluster.maintenance.rollout.as_ref().filter(|rollout| rollout.ended_ms != 0)?;
+        let (target, behind) = (rollout.target(), state.left_behind(cluster));
+        Some(if rollout.cancelled && cluster.is_restoring() {
+            Outcome::Failed(msg::cluster_is_restored())
+        } else if rollout.cancelled {
+            Outcome::Cancelled(msg::rollout_cancelled(&target))
+        } else if behind.is_empty() {
+            Outcome::Succeeded(msg::rollout_completed(&target))
+        } else {
+            let nodes = Message::list(behind.iter().map(|(node, why)| msg::detail(&node.label(), why)));
+            Outcome::Failed(msg::nodes_left_behind(&target, &nodes))
+        })
+    }
+
+    fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        if state.cluster(&operation.cluster)?.is_restoring() {
+            return Err(Refusal::invalid("operation", msg::cluster_is_restored()));
+        }
+        let cluster = operation.cluster.clone();
+        ControlMaintenance { cluster, action: MaintenanceAction::CancelRollout }.apply(state, context)
+    }
+
+    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        retry_failed(state, operation, context)
+    }
+}
+
+pub(crate) struct Drain;
+
+impl Work for Drain {
+    fn target_outcome(&self, _: &State, _: &Cluster, node: &Node, _: &Target) -> Option<Outcome> {
+        match node.maintenance.cycle.as_ref().filter(|cycle| cycle.stays && !cycle.is_ending()) {
+            _ if is_queued(node, Purpose::Drain) => None,
+            Some(cycle) if cycle.step != Step::Held => None,
+            Some(cycle) if cycle.drained_ms != 0 => Some(Outcome::Succeeded(msg::target_drained())),
+            Some(_) | None => Some(Outcome::Failed(msg::target_withdrawn())),
+        }
+    }
+
+    fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        cancel(Purpose::Drain, state, operation, context)
+    }
+
+    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        retry_failed(state, operation, context)
+    }
+}
+
+pub(crate) struct Reboot;
+
+impl Work for Reboot {
+    fn target_outcome(&self, _: &State, cluster: &Cluster, node: &Node, target: &Target) -> Option<Outcome> {
+        let (own, is_reboot) = (&node.maintenance, |cycle: &Cycle| cycle.purpose == Purpose::Reboot);
+        let inherited = node.placement().and_then(|place| cluster.maintenance.left_cycles.get(&place.name));
+        if is_queued(node, Purpose::Reboot) || own.cycle.iter().chain(inherited).any(is_reboot) {
+            return None;
+        }
+        let has_rebooted = |cycle: &Cycle| cycle.boot_id.is_some() && cycle.began_ms >= target.since_ms;
+        Some(match (&own.cycle, &own.last) {
+            // `verifies` is set only once the machine has returned.
+            (Some(held), _) if has_rebooted(held) && held.verifies && held.step == Step::Held => {
+                Outcome::Succeeded(msg::target_rebooted_cordoned())
+            }
+            (_, Some(last)) if has_rebooted(last) && is_reboot(last) => Outcome::Succeeded(msg::target_rebooted()),
+            _ => Outcome::Failed(msg::target_withdrawn()),
+        })
+    }
+
+    fn has_started(&self, state: &State, node: &Node) -> bool {
+        let is_new = |cycle: &Cycle| cycle.began_ms == state.now_ms && !cycle.is_ending();
+        node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Reboot && is_new(cycle))
+    }
+
+    // A diskless machine may return with another ID.
+    fn follows_name(&self) -> bool {
+        true
+    }
+
+    fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        cancel(Purpose::Reboot, state, operation, context)
+    }
+
+    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        retry_failed(state, operation, context)
+    }
+}
+
+pub(crate) struct Uncordon;
+
+impl Work for Uncordon {
+    fn target_outcome(&self, _: &State, _: &Cluster, node: &Node, _: &Target) -> Option<Outcome> {
+        match &node.maintenance.cycle {
+            None => Some(Outcome::Succeeded(msg::target_uncordoned())),
+            Some(cycle) => (!cycle.is_ending()).then(|| Outcome::Failed(msg::target_withdrawn())),
+        }
+    }
+}
+
+fn is_queued(node: &Node, purpose: Purpose) -> bool {
+    node.maintenance.request.as_ref().is_some_and(|request| request.purpose == purpose)
+}
+
+/// Returns the command that applies `action` to `nodes` with the default options.
+pub(crate) fn command<'a>(action: NodeAction, nodes: impl IntoIterator<Item = &'a Node>) -> MaintainNodes {
+    let nodes = nodes.into_iter().map(|node| node.id.clone()).collect();
+    MaintainNodes { nodes, action, drain: DrainOptions::default(), now: false }
+}
+
+/// Uncordons the nodes on which the work has begun. The others keep any cordon that other work has set.
+fn cancel(purpose: Purpose, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+    let has_begun = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == purpose);
+    let (begun, others): (Vec<&Node>, Vec<&Node>) = state.pending_nodes(operation).partition(has_begun);
+    let others: Vec<NodeId> = others.into_iter().map(|node| node.id.clone()).collect();
+    command(NodeAction::Uncordon, begun).apply(state, context)?;
+    for id in &others {
+        let Some(own) = state.nodes.get_mut(id).map(|node| &mut node.maintenance) else { continue };
+        own.request.take_if(|request| request.purpose == purpose);
+        own.cycle.iter_mut().for_each(|cycle| cycle.stays &= purpose != Purpose::Drain);
+        state.refresh_node(id);
+    }
+    state.record_maintenance_progress(&operation.cluster);
+    Ok(())
+}
+
+/// Retries the failed maintenance of the operation's nodes.
+pub(crate) fn retry_failed(state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+    let failed = state.affected_nodes(operation).into_iter().filter(|node| node.maintenance.failure.is_some());
+    let retry = command(NodeAction::Retry, failed);
+    if retry.nodes.is_empty() { Err(nothing_to_retry()) } else { retry.apply(state, context) }
+}

@@ -1,0 +1,174 @@
+//! Operations: the records of long-running work and of its outcome (docs/clusters/operations.md).
+//!
+//! Each feature does its work with its own records. An operation stores only what those would
+//! lose: who requested the work, for which nodes, and how it ended. A command that starts work calls
+//! `State::request_operation`. After each command, `settle` asks the feature's `Work` for the outcomes.
+
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub mod record;
+mod settle;
+
+use serde::{Deserialize, Serialize};
+use strum::{Display, VariantArray};
+
+use crate::{
+    ClusterId, NodeId, NodeName, Refusal, Request, State, certificate_renewal, install, maintenance,
+    message::{Message, msg},
+    record::{Cluster, Job, JobState, Node, Operation, Outcome, Target},
+    removal, restore,
+    state::Context,
+};
+
+/// The kinds of operations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Kind {
+    /// A rollout that changes the Kubernetes version.
+    Upgrade,
+    /// A rollout that changes only the configuration.
+    ConfigurationChange,
+    /// The drain of nodes that then stay cordoned.
+    Drain,
+    /// The drain and reboot of nodes.
+    Reboot,
+    /// The removal of Muster's cordon from nodes.
+    Uncordon,
+    /// The removal of nodes from their cluster.
+    Removal,
+    /// The join of a machine in the place of a control plane that is being removed.
+    Replacement,
+    /// The renewal of control planes' certificates.
+    CertificateRenewal,
+    /// The restore of a cluster from an etcd snapshot.
+    Restore,
+    /// The installation of an operating system or of the node software.
+    Install,
+}
+
+impl Kind {
+    fn work(self) -> &'static dyn Work {
+        match self {
+            Self::Upgrade | Self::ConfigurationChange => &maintenance::operation::Rollout,
+            Self::Drain => &maintenance::operation::Drain,
+            Self::Reboot => &maintenance::operation::Reboot,
+            Self::Uncordon => &maintenance::operation::Uncordon,
+            Self::Removal => &removal::operation::Removal,
+            Self::Replacement => &removal::operation::Replacement,
+            Self::CertificateRenewal => &certificate_renewal::operation::Renewal,
+            Self::Restore => &restore::operation::Restore,
+            Self::Install => &install::operation::Install,
+        }
+    }
+}
+
+/// A feature's part in one kind of operation. Work on a whole cluster implements `outcome`, and work
+/// on nodes implements `target_outcome`.
+pub(crate) trait Work {
+    /// Returns the outcome of an operation without targets, or `None` while it continues.
+    fn outcome(&self, _: &State, _: &Cluster) -> Option<Outcome> {
+        None
+    }
+
+    /// Returns the outcome for one node, or `None` while it is pending. A node that no longer exists fails.
+    fn target_outcome(&self, _: &State, _: &Cluster, _: &Node, _: &Target) -> Option<Outcome> {
+        None
+    }
+
+    /// Checks whether the work has started on the node, if Muster can start it without a request.
+    fn has_started(&self, _: &State, _: &Node) -> bool {
+        false
+    }
+
+    /// Checks whether further nodes are added to the open operation, instead of getting a new one.
+    fn is_shared(&self) -> bool {
+        false
+    }
+
+    /// Checks whether a new node with the name of a target continues that target's work.
+    fn follows_name(&self) -> bool {
+        false
+    }
+
+    /// Checks whether a failure of this job counts as a retry.
+    fn owns(&self, job: &Job) -> bool {
+        job.is_maintenance()
+    }
+
+    /// Returns what a pending node is doing, and whether that is a failure.
+    fn status(&self, _: &State, _: &Node) -> Option<(Message, bool)> {
+        None
+    }
+
+    /// Cancels the work that is not done yet.
+    fn cancel(&self, _: &mut State, _: &Operation, _: Context) -> Result<(), Refusal> {
+        Err(Refusal::invalid("operation", msg::operation_not_cancellable()))
+    }
+
+    /// Repeats the failed steps.
+    fn retry(&self, _: &mut State, _: &Operation, _: Context) -> Result<(), Refusal> {
+        Err(nothing_to_retry())
+    }
+}
+
+pub(crate) fn nothing_to_retry() -> Refusal {
+    Refusal::invalid("operation", msg::operation_has_no_failure())
+}
+
+impl State {
+    /// Returns the operation with this number, unless it is no longer retained.
+    pub fn operation(&self, number: u64) -> Option<&Operation> {
+        self.operations.values().find_map(|all| all.get(all.binary_search_by_key(&number, |it| it.number).ok()?))
+    }
+
+    /// Returns the operations that a request has started or continued, for as long as its reply is stored.
+    pub fn requested_operations(&self, request: &Request) -> impl Iterator<Item = &Operation> {
+        let numbers = self.replies.get(&request.key()).into_iter().flat_map(|stored| &stored.operations);
+        numbers.filter_map(|number| self.operation(*number))
+    }
+
+    /// Returns the cluster's operations that have not ended, oldest first.
+    pub fn open_operations(&self, cluster: &ClusterId) -> impl Iterator<Item = &Operation> {
+        self.operations.get(cluster).into_iter().flatten().filter(|operation| operation.is_open())
+    }
+
+    /// Returns the open operations that are pending for `node`, oldest first. There is at most one of each kind.
+    pub fn pending_operations<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = &'a Operation> {
+        let open = node.placement().into_iter().flat_map(|place| self.open_operations(&place.cluster));
+        open.filter(|operation| operation.is_pending(&node.id))
+    }
+
+    /// Returns the nodes for which `operation` is pending.
+    pub fn pending_nodes<'a>(&'a self, operation: &'a Operation) -> impl Iterator<Item = &'a Node> {
+        let pending = operation.targets.iter().filter(|(_, target)| target.outcome.is_none());
+        pending.filter_map(|(id, target)| self.target_node(operation, id, target))
+    }
+
+    fn target_node(&self, operation: &Operation, id: &NodeId, target: &Target) -> Option<&Node> {
+        self.nodes.get(id).or_else(|| {
+            let name = NodeName::parse(&target.name).ok().filter(|_| operation.kind.work().follows_name())?;
+            self.node_named(&operation.cluster, &name)
+        })
+    }
+
+    /// Returns the pending nodes of `operation`, or all nodes of its cluster if it has no targets.
+    pub(crate) fn affected_nodes<'a>(&'a self, operation: &'a Operation) -> Vec<&'a Node> {
+        match operation.targets.is_empty() {
+            true => self.nodes_of(&operation.cluster).collect(),
+            false => self.pending_nodes(operation).collect(),
+        }
+    }
+
+    /// Returns what a pending node of `operation` is doing, and whether that is a failure.
+    pub fn target_status(&self, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
+        operation.kind.work().status(self, node)
+    }
+
+    /// Counts the failed attempts of an open operation's jobs on the nodes that it still acts on.
+    pub fn operation_retries(&self, operation: &Operation) -> u32 {
+        let is_own = |job: &&Job| job.created_ms >= operation.created_ms && operation.kind.work().owns(job);
+        // A repeated job either follows the record of the failed one, or replaces it and inherits its count.
+        let count = |count: u32, job: &Job| (count + u32::from(job.state == JobState::Failed)).max(job.failures);
+        self.affected_nodes(operation).iter().map(|node| node.jobs.iter().filter(is_own).fold(0, count)).sum()
+    }
+}

@@ -1,0 +1,30 @@
+//! Messages about operations.
+
+use crate::message::messages;
+
+messages! {
+    operation_of_cluster(id, kind, cluster) = "{id} ({kind}) of cluster {cluster}";
+    operation_completed(kind) = "the {kind} has completed";
+    operation_incomplete(kind, nodes) = "the {kind} did not complete on {nodes}";
+    operation_cancelled(kind) = "the {kind} was cancelled";
+    operation_aborted(cause) = "the result is unknown: {cause}";
+    operation_has_ended() = "has already ended";
+    operation_not_cancellable() = "is of a kind that cannot be cancelled";
+    operation_has_no_failure() = "has no failed step";
+    retry_on_control_plane() = "a retry would repeat work on a control plane";
+    target_gone() = "its record was dropped before the work had finished";
+    target_withdrawn() = "an uncordon, another request or a restore ended the work before it had finished";
+    target_drained() = "drained";
+    target_rebooted() = "rebooted";
+    target_rebooted_cordoned() = "rebooted, and stays cordoned";
+    target_uncordoned() = "is no longer cordoned by Muster";
+    target_removed() = "removed";
+    target_joined() = "joined";
+    target_renewed() = "has new certificates";
+    target_installed() = "is installed";
+    install_abandoned() = "the machine is no longer eligible for an install";
+    nodes_left_behind(target, nodes) = "the rollout of {target} has left these nodes behind: {nodes}";
+    rollout_completed(target) = "the rollout of {target} has completed";
+    restore_replaced() = "another restore has replaced this one";
+    cluster_restored(cluster, number) = "cluster/{cluster} restored from snapshot {number}";
+}

@@ -1,0 +1,122 @@
+//! Tests of the outcomes of rollouts, drains and reboots.
+
+use muster_cluster::{enums::Reboot, facts::Finding, maintenance::drain::REBOOT_REQUIRED};
+use muster_state::{
+    command::{ApproveNode, Enrol, RetryOperation},
+    operation::Kind,
+};
+
+use super::configuration::{configured, with_max_pods};
+use super::*;
+use crate::operations::{assert_failed, cancel, newest, outcome, retry};
+
+#[test]
+fn failed_upgrade_stays_open_until_a_retry_completes_it() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(upgrade(&[NEW]));
+    assert!(fleet.world.apply(retry(&fleet.world, Kind::Upgrade)).is_err());
+    let job = fleet.run_to(&id(2), JobKind::UpdateControlPlane);
+    fleet.end(&job, failed("no space"));
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::Upgrade), "open");
+    assert_eq!(fleet.world.state.operation_retries(newest(&fleet.world, Kind::Upgrade)), 1);
+    let by_approver = RetryOperation { by_administrator: false, ..retry(&fleet.world, Kind::Upgrade) };
+    assert!(matches!(fleet.world.apply(by_approver), Err(Refusal::NeedsAdministrator(_))));
+    fleet.world.done(retry(&fleet.world, Kind::Upgrade));
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::Upgrade), "Succeeded");
+    assert!(fleet.world.apply(cancel(&fleet.world, Kind::Upgrade)).is_err());
+}
+
+#[test]
+fn upgrade_that_skips_a_node_fails_and_names_it() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.world.done(ask(NodeAction::Skip, &id(5)));
+    fleet.run();
+    assert_failed(&fleet.world, Kind::Upgrade, &format!("{}: skipped", fleet.world.node(&id(5)).label()));
+}
+
+#[test]
+fn configuration_change_is_replaced_cancelled_or_completed() {
+    let mut fleet = configured();
+    fleet.roll_out(&[with_max_pods("workers", 50)]);
+    fleet.roll_out(&[with_max_pods("workers", 60)]);
+    let first = fleet.world.state.operation(1).unwrap().outcome.as_ref().unwrap().message().to_string();
+    assert!(first.contains("was replaced"), "{first}");
+    fleet.world.done(cancel(&fleet.world, Kind::ConfigurationChange));
+    assert_eq!(outcome(&fleet.world, Kind::ConfigurationChange), "Cancelled");
+    assert_eq!(fleet.cluster().maintenance.running(), None);
+    fleet.roll_out(&[with_max_pods("workers", 70)]);
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::ConfigurationChange), "Succeeded");
+}
+
+#[test]
+fn drain_reboot_and_uncordon_succeed_only_when_their_work_has_finished() {
+    let mut fleet = Fleet::new();
+    let (drain, reboot) = ((NodeAction::Drain, Kind::Drain), (NodeAction::Reboot, Kind::Reboot));
+    for (action, kind) in [drain, reboot, (NodeAction::Uncordon, Kind::Uncordon), reboot] {
+        fleet.world.done(ask(action, &id(4)));
+        assert_eq!(outcome(&fleet.world, kind), "open", "{kind}");
+        fleet.run();
+        assert_eq!(outcome(&fleet.world, kind), "Succeeded", "{kind}");
+    }
+    assert_eq!(fleet.world.state.last_operation, 4);
+}
+
+#[test]
+fn reboot_or_drain_that_is_uncordoned_fails_despite_an_earlier_success() {
+    for (action, kind) in [(NodeAction::Drain, Kind::Drain), (NodeAction::Reboot, Kind::Reboot)] {
+        let mut fleet = Fleet::new();
+        fleet.world.done(ask(action, &id(4)));
+        fleet.run();
+        fleet.has_budget = true;
+        fleet.world.done(ask(action, &id(4)));
+        fleet.run();
+        fleet.world.done(ask(NodeAction::Uncordon, &id(4)));
+        assert_failed(&fleet.world, kind, "an uncordon");
+    }
+}
+
+#[test]
+fn cancelling_a_queued_reboot_keeps_the_cordon_of_an_earlier_drain() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.run();
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.world.done(cancel(&fleet.world, Kind::Reboot));
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::Reboot), "Cancelled");
+    assert_eq!((fleet.step(&id(4)), fleet.jobs(JobKind::Reboot)), (Some(Step::Held), vec![]));
+}
+
+#[test]
+fn required_reboot_is_an_operation() {
+    let mut fleet = Fleet::new();
+    fleet.configure(|spec| spec.pools[1].reboot = Reboot::WhenRequired);
+    let required = Finding { check: REBOOT_REQUIRED.into(), message: String::new(), fatal: false };
+    fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(required));
+    fleet.run_to(&id(4), JobKind::Reboot);
+    assert!(newest(&fleet.world, Kind::Reboot).is_pending(&id(4)));
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::Reboot), "Succeeded");
+}
+
+#[test]
+fn reboot_of_a_diskless_worker_continues_on_the_node_that_replaces_it() {
+    let mut fleet = Fleet::new();
+    fleet.send_hello(&id(4), OLD, |hello| hello.facts.ephemeral_state = true);
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.run_to(&id(4), JobKind::Reboot);
+    fleet.disconnect(&id(4));
+    let old = fleet.world.node(&id(4)).clone();
+    let back = fleet.world.done(Enrol { facts: old.facts.clone(), ..world::enrol(8, None) }).node;
+    let (name, pool) = (Some(world::name(&old.label())), Some("workers".into()));
+    fleet.world.done(ApproveNode { name, pool, replace: true, force: true, ..fleet.world.approval(&back) });
+    assert_eq!(outcome(&fleet.world, Kind::Reboot), "open");
+    fleet.world.settle();
+    fleet.send_hello(&back, OLD, |hello| hello.boot_id = "boot-2".into());
+    fleet.run();
+    assert_eq!((outcome(&fleet.world, Kind::Reboot).as_str(), fleet.world.state.last_operation), ("Succeeded", 1));
+}
