@@ -67,7 +67,7 @@ pub enum JobKind {
     StopControlPlane,
     /// Starts a control plane on the data that `PrepareRestore` staged. Runs instead of a join.
     Restore,
-    /// Restarts the kubelet, so that it registers its Node again. Containers keep running.
+    /// Restarts the kubelet. Containers keep running. In a restore, the kubelet must register its Node again.
     RestartKubelet,
     /// Deletes what `PrepareRestore` staged for a restore that was abandoned.
     DiscardRestore,
@@ -259,10 +259,12 @@ impl JobKind {
                 Some(LockKind::ControlPlane)
             }
             Self::LeaveControlPlane | Self::RepairControlPlane => Some(LockKind::ControlPlane),
-            // Workers need no lock for `UpdateKubeconfigs`, `UpdateKubelet` and `Reboot`.
-            Self::UpgradeEtcd | Self::UpdateControlPlane | Self::UpdateKubelet | Self::Reboot => {
-                Some(LockKind::ControlPlane)
-            }
+            // Only control planes need the lock.
+            Self::UpgradeEtcd
+            | Self::UpdateControlPlane
+            | Self::UpdateKubelet
+            | Self::RestartKubelet
+            | Self::Reboot => Some(LockKind::ControlPlane),
             _ => None,
         }
     }

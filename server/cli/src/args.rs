@@ -29,7 +29,9 @@ pub use crate::context::args::ContextCommand;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
 pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use crate::kubeconfig::args::KubeconfigArgs;
-pub use crate::maintenance::args::{DrainArgs, DrainOptionArgs, MaintainedNodes, RolloutArgs, UpgradeArgs};
+pub use crate::maintenance::args::{
+    DrainArgs, DrainOptionArgs, MaintainedNodes, MaintenanceCommand, RolloutArgs, StartArgs, UpgradeArgs,
+};
 pub use crate::node::args::{
     ApproveArgs, ImportNodesArgs, NodeArgs, NodeCommand, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs, RetryArgs,
 };

@@ -141,8 +141,7 @@ pub(super) async fn run(
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
         NodeCommand::WipeDisk(args) => return Box::pin(wipe_disk::run(&args, session, cluster, console)).await,
         NodeCommand::Adopt(args) => return adopt::run(&args, session, cluster, console).await,
-        command
-        @ (NodeCommand::Drain(_) | NodeCommand::Reboot(_) | NodeCommand::Uncordon(_) | NodeCommand::Skip(_)) => {
+        NodeCommand::Maintain(command) => {
             return Box::pin(node::run(command, session, cluster, console)).await.map(|()| Exit::Done);
         }
         NodeCommand::Deny(args) => (NodeAction::Deny, args),

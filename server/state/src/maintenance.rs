@@ -36,7 +36,7 @@ use muster_cluster::{
 pub use planner::plan;
 pub use view::{
     Activity, Agent, CycleView, Etcd, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Recovery,
-    Request, RolloutView, Task, UpdateResult, View, Wait,
+    Request, RolloutView, Task, TaskState, UpdateResult, View, Wait,
 };
 
 use crate::{
@@ -218,7 +218,7 @@ impl State {
             let own = &node.maintenance;
             own.cycle.is_some()
                 || own.request.is_some()
-                || self.task(cluster, node, now_ms).is_some()
+                || self.task(node, now_ms).is_some()
                 || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
         let record = &cluster.maintenance;

@@ -5,6 +5,7 @@
 //! `State::request_operation`. After each command, `settle` asks the feature's `Work` for the outcomes.
 
 pub(crate) mod commands;
+mod job_work;
 pub(crate) mod messages;
 pub mod record;
 mod settle;
@@ -65,6 +66,11 @@ impl Kind {
 /// A feature's part in one kind of operation. Work on a whole cluster implements `outcome`, and work
 /// on nodes implements `target_outcome`.
 pub(crate) trait Work {
+    /// Returns the pass that the maintenance planner runs on the pending targets, if that is all the work.
+    fn pass(&self) -> Option<maintenance::passes::Pass> {
+        None
+    }
+
     /// Returns the outcome of an operation without targets, or `None` while it continues.
     fn outcome(&self, _: &State, _: &Cluster) -> Option<Outcome> {
         None
@@ -96,7 +102,7 @@ pub(crate) trait Work {
     }
 
     /// Returns what a pending node is doing, and whether that is a failure.
-    fn status(&self, _: &State, _: &Node) -> Option<(Message, bool)> {
+    fn status(&self, _: &State, _: &Operation, _: &Node) -> Option<(Message, bool)> {
         None
     }
 
@@ -161,7 +167,7 @@ impl State {
 
     /// Returns what a pending node of `operation` is doing, and whether that is a failure.
     pub fn target_status(&self, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
-        operation.kind.work().status(self, node)
+        operation.kind.work().status(self, operation, node)
     }
 
     /// Counts the failed attempts of an open operation's jobs on the nodes that it still acts on.

@@ -90,8 +90,8 @@ impl Upgrade<'_> {
     }
 
     /// Waits until the kubelet renews its Lease. A Node stays Ready for most of a minute after its
-    /// kubelet has lost the API, for example because its `NO_PROXY` lacks the new endpoint.
-    async fn await_heartbeat(&self, endpoint: &str) -> Result<(), JobResult> {
+    /// kubelet has stopped or lost the API. Fails with the message `problem`.
+    pub(super) async fn await_heartbeat(&self, problem: &str) -> Result<(), JobResult> {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{}", self.job.node_name);
         let (request, started_at, mut first) = (Request::get(path), Instant::now(), None);
         loop {
@@ -102,11 +102,7 @@ impl Upgrade<'_> {
                     return Ok(());
                 }
             }
-            let problem = format!(
-                "the kubelet does not renew its Lease through {endpoint}: check its proxy settings and `journalctl -u \
-                 kubelet`, or apply the previous cluster file"
-            );
-            self.pause(started_at, HEARTBEAT_TIMEOUT, Cause::KubeletUnhealthy, &problem).await?;
+            self.pause(started_at, HEARTBEAT_TIMEOUT, Cause::KubeletUnhealthy, problem).await?;
         }
     }
 
@@ -119,7 +115,11 @@ impl Upgrade<'_> {
         let (paths, restarted) = (Vec::from_iter(change.files.keys().cloned()), change.describe_restarts());
         Box::pin(self.apply(change)).await?;
         paths.iter().try_for_each(|path| self.check_server(path, &endpoint))?;
-        Box::pin(self.await_heartbeat(&endpoint)).await?;
+        let problem = format!(
+            "the kubelet does not renew its Lease through {endpoint}: check its proxy settings and `journalctl -u \
+             kubelet`, or apply the previous cluster file"
+        );
+        Box::pin(self.await_heartbeat(&problem)).await?;
         // This is not part of the transaction, whose interruption would then cause a drain.
         if let Some(applied) = configuration::applied(self.host) {
             let applied = serde_json::json!(NodeConfiguration { endpoint: endpoint.clone(), ..applied }).to_string();

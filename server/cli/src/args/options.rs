@@ -258,13 +258,11 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT).ignoring(REMOVAL_ONLY),
         NodeCommand::Remove(args) if args.forget => in_cluster.ignoring(REMOVAL_ONLY),
         NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
-        NodeCommand::Drain(_) => in_cluster.ignoring(&["skip_drain"]),
+        NodeCommand::Maintain(super::MaintenanceCommand::Drain(_)) => in_cluster.ignoring(&["skip_drain"]),
         NodeCommand::Approve(_)
         | NodeCommand::Deny(_)
         | NodeCommand::Retry(_)
-        | NodeCommand::Reboot(_)
-        | NodeCommand::Uncordon(_)
-        | NodeCommand::Skip(_)
+        | NodeCommand::Maintain(_)
         | NodeCommand::Remove(_)
         | NodeCommand::Replace(_)
         | NodeCommand::Lock(_)

@@ -1,13 +1,29 @@
-//! Arguments of rollouts, and of `muster node drain`, `reboot`, `uncordon` and `skip`.
+//! Arguments of rollouts, and of the commands that maintain nodes.
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use muster_proto::admin::v1::{DrainOptions, RolloutOptions};
 
 use crate::args::values::{self, LabelQuery};
 
 const DRAIN_HEADING: &str = "Drain options (default: the pool's settings)";
+
+/// The subcommands of `muster node` that maintain joined nodes.
+#[derive(Debug, Subcommand)]
+pub enum MaintenanceCommand {
+    /// Cordon nodes and evict their Pods, respecting PodDisruptionBudgets
+    ///
+    /// The nodes stay cordoned until you run `muster node uncordon`.
+    #[command(mut_arg("skip_drain", |arg| arg.hide(true)))]
+    Drain(DrainArgs),
+    /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
+    Reboot(DrainArgs),
+    /// Remove Muster's cordon, or cancel a drain, reboot or removal; other cordons remain
+    Uncordon(MaintainedNodes),
+    /// Exclude workers from the running rollout so that it continues without them
+    Skip(MaintainedNodes),
+}
 
 /// Arguments of `muster cluster upgrade`.
 #[derive(Debug, Args)]
@@ -169,6 +185,17 @@ pub struct MaintainedNodes {
 /// Arguments of `muster node drain` and `muster node reboot`.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
+    /// The nodes, and when they start.
+    #[command(flatten)]
+    pub start: StartArgs,
+    /// The options of the drain.
+    #[command(flatten)]
+    pub drain: DrainOptionArgs,
+}
+
+/// Arguments of a command that disrupts nodes.
+#[derive(Debug, Args)]
+pub struct StartArgs {
     /// The nodes, selected by name, label or pool.
     #[command(flatten)]
     pub which: MaintainedNodes,
@@ -176,7 +203,4 @@ pub struct DrainArgs {
     /// have failed
     #[arg(long)]
     pub now: bool,
-    /// The options of the drain.
-    #[command(flatten)]
-    pub drain: DrainOptionArgs,
 }

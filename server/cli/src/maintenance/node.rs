@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::enrolment::v1::Phase;
 
-use crate::args::{MaintainedNodes, NodeCommand};
+use crate::args::{MaintainedNodes, MaintenanceCommand};
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -15,17 +15,20 @@ use crate::show::{self, step};
 use crate::{node, operation};
 
 pub(crate) async fn run(
-    command: NodeCommand,
+    command: MaintenanceCommand,
     session: &Session,
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<(), Failure> {
     let (action, which, drain, now) = match command {
-        NodeCommand::Drain(args) => (Action::Drain, args.which, Some(args.drain.options()), args.now),
-        NodeCommand::Reboot(args) => (Action::Reboot, args.which, Some(args.drain.options()), args.now),
-        NodeCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
-        NodeCommand::Skip(which) => (Action::Skip, which, None, false),
-        _ => return Ok(()),
+        MaintenanceCommand::Drain(args) => {
+            (Action::Drain, args.start.which, Some(args.drain.options()), args.start.now)
+        }
+        MaintenanceCommand::Reboot(args) => {
+            (Action::Reboot, args.start.which, Some(args.drain.options()), args.start.now)
+        }
+        MaintenanceCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
+        MaintenanceCommand::Skip(which) => (Action::Skip, which, None, false),
     };
     let nodes = select_nodes(action, &which, session, cluster).await?;
     if action == Action::Reboot || which.nodes.is_empty() {

@@ -31,17 +31,9 @@ pub enum NodeCommand {
     Deny(NodeArgs),
     /// Retry failed installs, joins, updates, drains or reboots; a joined node is never reset
     Retry(RetryArgs),
-    /// Cordon nodes and evict their Pods, respecting PodDisruptionBudgets
-    ///
-    /// The nodes stay cordoned until you run `muster node uncordon`.
-    #[command(mut_arg("skip_drain", |arg| arg.hide(true)))]
-    Drain(crate::args::DrainArgs),
-    /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
-    Reboot(crate::args::DrainArgs),
-    /// Remove Muster's cordon, or cancel a drain, reboot or removal; other cordons remain
-    Uncordon(crate::args::MaintainedNodes),
-    /// Exclude workers from the running rollout so that it continues without them
-    Skip(crate::args::MaintainedNodes),
+    /// The maintenance commands.
+    #[command(flatten)]
+    Maintain(crate::args::MaintenanceCommand),
     /// Remove nodes from their cluster: drain, leave etcd, reset the machine, delete the Node
     ///
     /// Prints a plan first. `muster node uncordon` cancels a removal until its drain has ended.

@@ -32,7 +32,7 @@ impl Work for Install {
         job.kind.is_install()
     }
 
-    fn status(&self, state: &State, node: &Node) -> Option<(Message, bool)> {
+    fn status(&self, state: &State, _: &Operation, node: &Node) -> Option<(Message, bool)> {
         state.install_status(node)
     }
 

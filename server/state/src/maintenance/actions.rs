@@ -61,7 +61,7 @@ impl State {
             JobArgument::Reboot { boot_id: node.boot_to_leave().to_owned(), undrained: None }
         } else if kind.removes_node() {
             cluster.removal_argument(kind)
-        } else if self.task(cluster, node, now_ms).is_some_and(|task| task.pass.job == Some(kind)) {
+        } else if self.task(node, now_ms).is_some_and(|task| task.pass.job == Some(kind)) {
             JobArgument::None
         } else {
             self.target(cluster, node, kind, now_ms).map(|it| JobArgument::Update(Box::new(it))).unwrap_or_default()

@@ -331,7 +331,7 @@ impl State {
             needs_key_check: cluster.needs_key_check(node, now_ms),
             request: cluster.request_of(node, now_ms),
             cycle: self.cycle_view(cluster, node, now_ms),
-            task: self.task(cluster, node, now_ms),
+            task: self.task(node, now_ms),
             recovery: self.recovery(cluster, node, now_ms),
             leaving: self.leaving(cluster, node, now_ms),
         }

@@ -11,8 +11,8 @@
 mod rollout;
 
 use super::{
-    Activity, Agent, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Task, UpdateResult, View,
-    Wait,
+    Activity, Agent, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Task, TaskState,
+    UpdateResult, View, Wait,
     record::{Purpose, Step},
 };
 use crate::{
@@ -197,11 +197,14 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Starts the jobs outside the rollout that the policy allows. Neither a failure nor a health gate
-    /// holds them back, because they may be the cure.
+    /// Starts the jobs outside the rollout that the policy allows. Neither the rollout's failures nor a
+    /// health gate hold them back, because they may be the cure.
     fn start_tasks(&mut self) {
         let mut due: Vec<(usize, &Task)> =
             self.machines().filter_map(|(at, it)| Some((at, it.task.as_ref()?))).collect();
+        let stopped: Vec<_> =
+            due.iter().filter(|(_, it)| it.state == TaskState::Failed).map(|(_, it)| it.pass).collect();
+        due.retain(|(_, task)| !stopped.contains(&task.pass));
         due.sort_by_key(|(_, task)| task.deadline_ms);
         for (at, task) in due {
             let is_allowed = task.pass.disruption.is_none_or(|it| self.violation(at, it, &task.overrides).is_none());

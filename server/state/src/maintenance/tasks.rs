@@ -1,27 +1,18 @@
 //! Finds the job that a node needs outside the rollout.
 
 use super::{
-    Task,
+    Task, TaskState,
     passes::{CA_REPAIR, RENEWAL},
 };
-use crate::{
-    State,
-    record::{Cluster, Node},
-};
+use crate::{State, record::Node};
 
 impl State {
     /// Returns the most urgent job that `node` needs outside the rollout, and that has no backoff to wait for.
-    pub(super) fn task(&self, _cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Task> {
-        if !node.is_control_plane() {
-            None
-        } else if let Some(deadline_ms) = self.renewal_deadline_ms(node, now_ms) {
-            Some(Task { pass: RENEWAL, overrides: self.renewal_overrides(node, now_ms), deadline_ms })
-        } else {
-            self.is_ca_repair_due(node, now_ms).then(|| Task {
-                pass: CA_REPAIR,
-                overrides: Vec::new(),
-                deadline_ms: u64::MAX,
-            })
-        }
+    pub(super) fn task(&self, node: &Node, now_ms: u64) -> Option<Task> {
+        let due = |pass, overrides, deadline_ms| Task { pass, state: TaskState::Due, overrides, deadline_ms };
+        let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
+        (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
+            .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))
+            .or_else(|| self.operation_task(node))
     }
 }

@@ -220,10 +220,21 @@ pub enum Progress {
 pub struct Task {
     /// The pass that the job belongs to.
     pub pass: Pass,
+    /// Whether the job is due.
+    pub state: TaskState,
     /// The job's overrides of the disruption policy.
     pub overrides: Vec<Override>,
     /// The time by which the job is needed, in Unix milliseconds. Earlier tasks start first.
     pub deadline_ms: u64,
+}
+
+/// The state of a [`Task`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TaskState {
+    /// The job has not started.
+    Due,
+    /// The job has failed, which stops its pass on all machines until a user retries it.
+    Failed,
 }
 
 /// Work on a control plane that is down: the job `repair-control-plane`, or a reboot without a drain.

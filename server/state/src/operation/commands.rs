@@ -44,7 +44,9 @@ impl RetryOperation {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let operation = open(state, self.operation)?;
         // A rollout retries only its failed nodes, but a renewal retries all pending ones.
-        let is_retried = |node: &Node| node.maintenance.failure.is_some() || operation.kind.work().is_shared();
+        let is_retried = |node: &Node| {
+            node.maintenance.failure.is_some() || operation.kind.work().is_shared() || operation.kind.job().is_some()
+        };
         let is_protected = |node: &&Node| node.is_control_plane() && node.has_joined() && is_retried(node);
         if !self.by_administrator && state.affected_nodes(&operation).iter().any(is_protected) {
             return Err(Refusal::NeedsAdministrator(msg::retry_on_control_plane()));

@@ -14,6 +14,8 @@ messages! {
     retry_on_control_plane() = "a retry would repeat work on a control plane";
     target_gone() = "its record was dropped before the work had finished";
     target_withdrawn() = "an uncordon, another request or a restore ended the work before it had finished";
+    target_job_running(kind) = "{kind} is running";
+    target_in_maintenance() = "its other maintenance must finish first";
     target_drained() = "drained";
     target_rebooted() = "rebooted";
     target_rebooted_cordoned() = "rebooted, and stays cordoned";

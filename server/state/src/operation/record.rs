@@ -21,6 +21,9 @@ pub struct Operation {
     pub requester: Option<String>,
     /// The nodes. Empty if the operation acts on the whole cluster.
     pub targets: BTreeMap<NodeId, Target>,
+    /// Whether a user has requested it with `--now`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_urgent: bool,
     /// When the operation started.
     pub created_ms: u64,
     /// When the operation ended, or 0.

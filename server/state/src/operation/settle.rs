@@ -58,6 +58,7 @@ impl State {
                 cluster,
                 requester: None,
                 targets,
+                is_urgent: false,
                 created_ms,
                 ended_ms: 0,
                 outcome: None,

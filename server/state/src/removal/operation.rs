@@ -41,7 +41,7 @@ impl Work for Replacement {
         (node.phase == Phase::Ready).then(|| Outcome::Succeeded(msg::target_joined()))
     }
 
-    fn status(&self, _: &State, node: &Node) -> Option<(Message, bool)> {
+    fn status(&self, _: &State, _: &Operation, node: &Node) -> Option<(Message, bool)> {
         let has_failed = node.locked.is_some() || node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0);
         Some((node.message.clone(), has_failed))
     }

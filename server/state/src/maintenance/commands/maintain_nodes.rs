@@ -12,7 +12,7 @@ use crate::{
     },
     message::{Message, msg},
     operation::Kind,
-    record::Node,
+    record::{JobKind, Node},
     state::Context,
 };
 
@@ -65,6 +65,11 @@ impl NodeAction {
             Self::Skip | Self::Retry => None,
         }
     }
+
+    /// Returns the job that the action runs on each node, if it is only that job.
+    fn job(self) -> Option<JobKind> {
+        self.kind()?.job()
+    }
 }
 
 impl MaintainNodes {
@@ -83,7 +88,7 @@ impl MaintainNodes {
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             if undrained.is_some() {
                 node.maintenance.request = undrained;
-            } else {
+            } else if self.action.job().is_none() {
                 self.apply_to_node(
                     node,
                     cluster.maintenance.running().map_or(0, |upgrade| upgrade.number),
@@ -100,6 +105,9 @@ impl MaintainNodes {
             state.refresh_node(id);
         }
         self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes));
+        if self.now {
+            state.expedite_requested_operations();
+        }
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
         for cluster in clusters {
             state.event(false, Reason::MaintenanceRequested, text.clone(), Some(cluster.clone()), only.cloned());
@@ -132,6 +140,15 @@ impl MaintainNodes {
         let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
         let is_upgrades = |cycle: &Cycle| cycle.purpose == Purpose::Update && !cycle.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
+        if let Some(kind) = self.action.job() {
+            let refusals = [
+                (cluster.is_restoring(), msg::cluster_is_restored()),
+                (own.removal.is_some(), msg::removal_excludes_action()),
+                (!node.has_joined(), msg::node_not_joined()),
+                (!node.job_kinds.contains(kind), msg::agent_lacks_job_kind(&kind)),
+            ];
+            return refusals.into_iter().find_map(|(applies, why)| applies.then_some(why));
+        }
         let problem = match self.action {
             NodeAction::Drain | NodeAction::Reboot if cluster.is_restoring() => msg::cluster_is_restored(),
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),

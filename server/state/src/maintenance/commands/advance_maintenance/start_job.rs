@@ -28,6 +28,8 @@ pub(super) fn apply(
         return state.start_renewal(id, &[], None).map(drop);
     } else if kind == JobKind::ReconcileControlPlane {
         return state.start_ca_repair(id);
+    } else if state.pending_operations(node).any(|operation| operation.kind.job() == Some(kind)) {
+        return state.start_operation_job(id, kind);
     }
     require(node.maintenance_job().is_none() && node.maintenance.failure.is_none())?;
     let Some(overrides) = check(state, cluster, node, kind, &argument) else { return require(false) };
