@@ -50,6 +50,9 @@ impl Kubeadm {
                 self.restore(&job, reporter).await
             }
             JobKind::DiscardRestore => Box::pin(self.discard_restore(&job, reporter)).await,
+            JobKind::RestartKubelet if job.argument == muster_cluster::JobArgument::None => {
+                Box::pin(self.restart_kubelet(&job, reporter)).await
+            }
             JobKind::RestartKubelet => self.register_again(&job).await,
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::InstallSoftware

@@ -25,6 +25,7 @@ mod installed;
 pub(crate) mod kubeconfigs;
 mod kubelet;
 mod kubelet_flags;
+mod kubelet_restart;
 mod leases;
 mod leave;
 mod packages;

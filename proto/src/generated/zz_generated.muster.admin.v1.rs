@@ -3660,6 +3660,8 @@ pub mod maintain_nodes_request {
         Skip = 4,
         /// Retry the failed maintenance of the nodes.
         Retry = 5,
+        /// Restart the kubelets, without a drain.
+        RestartKubelet = 6,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -3674,6 +3676,7 @@ pub mod maintain_nodes_request {
                 Self::Uncordon => "Uncordon",
                 Self::Skip => "Skip",
                 Self::Retry => "Retry",
+                Self::RestartKubelet => "RestartKubelet",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -3685,6 +3688,7 @@ pub mod maintain_nodes_request {
                 "Uncordon" => Some(Self::Uncordon),
                 "Skip" => Some(Self::Skip),
                 "Retry" => Some(Self::Retry),
+                "RestartKubelet" => Some(Self::RestartKubelet),
                 _ => None,
             }
         }

@@ -13483,6 +13483,7 @@ impl serde::Serialize for maintain_nodes_request::Action {
             Self::Uncordon => "Uncordon",
             Self::Skip => "Skip",
             Self::Retry => "Retry",
+            Self::RestartKubelet => "RestartKubelet",
         };
         serializer.serialize_str(variant)
     }
@@ -13500,6 +13501,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
             "Uncordon",
             "Skip",
             "Retry",
+            "RestartKubelet",
         ];
 
         struct GeneratedVisitor;
@@ -13546,6 +13548,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
                     "Uncordon" => Ok(maintain_nodes_request::Action::Uncordon),
                     "Skip" => Ok(maintain_nodes_request::Action::Skip),
                     "Retry" => Ok(maintain_nodes_request::Action::Retry),
+                    "RestartKubelet" => Ok(maintain_nodes_request::Action::RestartKubelet),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }

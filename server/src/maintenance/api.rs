@@ -84,6 +84,7 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
         Action::Uncordon => NodeAction::Uncordon,
         Action::Skip => NodeAction::Skip,
         Action::Retry => NodeAction::Retry,
+        Action::RestartKubelet => NodeAction::RestartKubelet,
         Action::Unspecified => return Err(unknown_action()),
     };
     let find = |text: &String| server.store.read(|state| resolve::node_id(state, "nodes", text));

@@ -140,7 +140,11 @@ impl<'a> Renderer<'a> {
 
     fn statuses(&self, wire: &mut Wire, operation: &Operation) {
         let status = |node: &Node| Some((node.label(), self.state.target_status(operation, node)?));
-        for (name, (text, has_failed)) in self.state.pending_nodes(operation).filter_map(status) {
+        // Explaining why a node has not begun may count its whole pool.
+        let has_begun = |node: &&Node| node.jobs.iter().any(|job| job.created_ms >= operation.created_ms);
+        let (begun, queued): (Vec<&Node>, Vec<&Node>) = self.state.pending_nodes(operation).partition(has_begun);
+        let listed = if operation.kind == Kind::Install { usize::MAX } else { LISTED_WAITS_MAX };
+        for (name, (text, has_failed)) in begun.into_iter().chain(queued.into_iter().take(listed)).filter_map(status) {
             if has_failed && wire.stopped.is_empty() {
                 wire.stopped = format!("{name}: {text}");
                 wire.next =

@@ -216,13 +216,16 @@ impl State {
         let pool_of = |node: &Node| cluster.spec.pool(&node.placement()?.pool);
         let has_work = |node: &Node| {
             let own = &node.maintenance;
-            own.cycle.is_some()
-                || own.request.is_some()
-                || self.task(node, now_ms).is_some()
-                || (reboots && node.wants_reboot(pool_of(node), now_ms))
+            own.cycle.is_some() || own.request.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
         let record = &cluster.maintenance;
-        if record.running().is_none() && record.cordon_check.is_none() && !self.nodes_of(&cluster.id).any(has_work) {
+        let has_task = self.open_operations(&cluster.id).any(|operation| operation.kind.job().is_some())
+            || self.control_planes(&cluster.id).any(|node| self.task(node, now_ms).is_some());
+        if record.running().is_none()
+            && record.cordon_check.is_none()
+            && !has_task
+            && !self.nodes_of(&cluster.id).any(has_work)
+        {
             return None;
         }
         let mut nodes: Vec<&Node> = self.nodes_of(&cluster.id).collect();

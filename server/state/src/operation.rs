@@ -6,6 +6,7 @@
 
 pub(crate) mod commands;
 mod job_work;
+mod kubelet_restart;
 pub(crate) mod messages;
 pub mod record;
 mod settle;
@@ -45,6 +46,8 @@ pub enum Kind {
     Restore,
     /// The installation of an operating system or of the node software.
     Install,
+    /// The restart of kubelets, without a drain.
+    KubeletRestart,
 }
 
 impl Kind {
@@ -59,6 +62,7 @@ impl Kind {
             Self::CertificateRenewal => &certificate_renewal::operation::Renewal,
             Self::Restore => &restore::operation::Restore,
             Self::Install => &install::operation::Install,
+            Self::KubeletRestart => &kubelet_restart::WORK,
         }
     }
 }

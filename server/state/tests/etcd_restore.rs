@@ -520,3 +520,27 @@ fn restore_operation_reports_an_abort_and_fails_the_reboot_that_it_ends() {
     assert!(world.apply(cancel(&world, Kind::Restore)).is_err());
     assert_eq!(outcome(&world, Kind::Restore), "open");
 }
+
+#[test]
+fn disruptive_requests_are_refused_while_a_restore_stops_the_control_planes() {
+    use muster_state::command::{MaintainNodes, NodeAction};
+    let mut world = with_snapshot();
+    world.done(restore(&[]));
+    advance(&mut world);
+    let target = record(&world).node.as_str()[..2].parse().unwrap();
+    end_job(&mut world, target, JobKind::PrepareRestore, driver::done(None));
+    advance(&mut world);
+    assert_eq!(record(&world).stage, RestoreStage::Stop);
+    let urgent = |action| MaintainNodes { now: true, ..crate::maintenance::ask(action, &id(2)) }.into();
+    let requests: [muster_state::Command; 5] = [
+        crate::certificates::ask(true).into(),
+        crate::certificates::renew(&id(2)).into(),
+        urgent(NodeAction::Reboot),
+        urgent(NodeAction::Drain),
+        urgent(NodeAction::RestartKubelet),
+    ];
+    for request in requests {
+        let refusal = world.apply(request).unwrap_err().to_string();
+        assert!(refusal.contains("restored"), "{refusal}");
+    }
+}

@@ -7,6 +7,7 @@ mod gates;
 mod health;
 mod histories;
 pub(crate) mod keys;
+mod kubelet_restarts;
 mod moves;
 mod operations;
 mod probe;

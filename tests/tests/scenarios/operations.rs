@@ -60,3 +60,17 @@ fn operations_are_listed_cancelled_retried_and_followed_across_a_leader_change()
     ensure!(fleet.muster(&["operation", "describe", "op-99"])?.code == 4);
     Ok(())
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn kubelets_restart_on_request_and_wait_during_a_pause() -> Result<()> {
+    let fleet = Fleet::of(1)?;
+    let _machines = form_cluster(&fleet, &["cp1"], &["w1"], 0)?;
+    fleet.run_ok(&["cluster", "pause"])?;
+    let restart = start(&fleet, &["node", "restart-kubelet", "cp1", "w1"])?;
+    fleet.wait_for_output(&["operation", "describe", &restart], &["w1: the cluster is paused"])?;
+    fleet.run_ok(&["cluster", "resume"])?;
+    fleet.run_ok(&["operation", "wait", &restart, "--timeout", "2m"])?;
+    ensure!(fleet.run_ok(&["job", "list"])?.matches("restart-kubelet").count() == 2);
+    Ok(())
+}

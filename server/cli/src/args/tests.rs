@@ -215,7 +215,7 @@ fn drain_options_accept_the_syntax_of_kubectl_and_are_absent_unless_given() {
     use muster_proto::admin::v1::DrainOptions;
 
     let options = |flags: &str| match command(&format!("node reboot {flags} w1")) {
-        Command::Node(NodeCommand::Reboot(args)) => args.drain.options(),
+        Command::Node(NodeCommand::Maintain(MaintenanceCommand::Reboot(args))) => args.drain.options(),
         other => panic!("{other:?}"),
     };
     assert_eq!(options("--ignore-daemonsets"), DrainOptions::default());

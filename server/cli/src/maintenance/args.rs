@@ -19,6 +19,8 @@ pub enum MaintenanceCommand {
     Drain(DrainArgs),
     /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
     Reboot(DrainArgs),
+    /// Restart kubelets without a drain, as many at a time as their pools allow
+    RestartKubelet(StartArgs),
     /// Remove Muster's cordon, or cancel a drain, reboot or removal; other cordons remain
     Uncordon(MaintainedNodes),
     /// Exclude workers from the running rollout so that it continues without them

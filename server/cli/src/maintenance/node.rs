@@ -1,4 +1,4 @@
-//! `muster node drain`, `reboot`, `uncordon` and `skip`: requests the operation and follows its
+//! The commands that maintain nodes. Each requests its operation and follows its
 //! progress. The operation runs on the servers, so it continues if this command is interrupted.
 
 use muster_cluster::Role;
@@ -27,6 +27,7 @@ pub(crate) async fn run(
         MaintenanceCommand::Reboot(args) => {
             (Action::Reboot, args.start.which, Some(args.drain.options()), args.start.now)
         }
+        MaintenanceCommand::RestartKubelet(args) => (Action::RestartKubelet, args.which, None, args.now),
         MaintenanceCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
         MaintenanceCommand::Skip(which) => (Action::Skip, which, None, false),
     };
@@ -82,7 +83,8 @@ async fn confirm(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let mut question = format!("{} {}?", action.as_str_name(), show::node_names(nodes.iter()));
+    let verb = if action == Action::RestartKubelet { "Restart the kubelet of" } else { action.as_str_name() };
+    let mut question = format!("{verb} {}?", show::node_names(nodes.iter()));
     let takes_down = matches!(action, Action::Drain | Action::Reboot);
     for plane in nodes.iter().filter(|node| takes_down && node.role == Role::ControlPlane.word()) {
         match show::api_outage(&session.cluster(&plane.cluster).await?, plane) {

@@ -93,3 +93,15 @@ async fn only_static_pods_that_name_the_former_endpoint_restart() {
     assert_eq!(["admin", "kubelet", "scheduler"].map(|name| server(&host, name)), [NEXT, proxy, NEXT]);
     assert_eq!(take_signals(&host), ["systemctl stop kubelet", "TERM kube-scheduler"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn requested_kubelet_restart_succeeds_only_if_the_kubelet_renews_its_lease() {
+    for is_cut_off in [false, true] {
+        let host = mk_node(&[("kubelet", FORMER)]);
+        host.world().is_kubelet_cut_off = is_cut_off;
+        let kubeadm = Kubeadm::new(host.clone());
+        let outcome = execute_argument(&kubeadm, JobKind::RestartKubelet, JobArgument::None, Payload::default()).await;
+        assert_eq!(calls(&host, &["systemctl restart"]), ["systemctl restart kubelet"]);
+        assert_eq!(outcome.is_err_and(|failure| failure.message.contains("does not renew")), is_cut_off);
+    }
+}

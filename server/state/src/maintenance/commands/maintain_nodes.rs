@@ -53,6 +53,9 @@ pub enum NodeAction {
     Skip,
     /// Runs the node's failed job or drain again.
     Retry,
+    /// Restarts the node's kubelet, without a drain.
+    #[strum(serialize = "restart-kubelet")]
+    RestartKubelet,
 }
 
 impl NodeAction {
@@ -62,6 +65,7 @@ impl NodeAction {
             Self::Drain => Some(Kind::Drain),
             Self::Reboot => Some(Kind::Reboot),
             Self::Uncordon => Some(Kind::Uncordon),
+            Self::RestartKubelet => Some(Kind::KubeletRestart),
             Self::Skip | Self::Retry => None,
         }
     }
@@ -175,7 +179,7 @@ impl MaintainNodes {
                 msg::last_job_failed()
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
-            NodeAction::Drain | NodeAction::Uncordon => return None,
+            NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet => return None,
         };
         Some(problem)
     }
@@ -209,6 +213,7 @@ impl MaintainNodes {
                     cycle.drained_ms = 0;
                 }
             }
+            (NodeAction::RestartKubelet, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
             (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
                 (cycle.drain, cycle.now) = (self.drain.or(&cycle.drain), cycle.now || now);

@@ -1,0 +1,61 @@
+//! Tests of an operation that runs one job on each node.
+
+use muster_state::operation::Kind;
+
+use super::*;
+use crate::operations::{cancel, outcome, retry};
+
+fn restart(machines: &[u8]) -> MaintainNodes {
+    MaintainNodes { nodes: machines.iter().map(|it| id(*it)).collect(), ..ask(NodeAction::RestartKubelet, &id(1)) }
+}
+
+impl Fleet {
+    /// Plans, and returns the open restart jobs.
+    fn restarts(&mut self) -> Vec<Job> {
+        self.world.now_ms += 1_000;
+        self.advance();
+        let open = self.world.state.nodes.values().flat_map(|node| node.open_jobs());
+        open.filter(|job| job.kind == JobKind::RestartKubelet).cloned().collect()
+    }
+}
+
+#[test]
+fn kubelets_restart_one_control_plane_and_one_budget_at_a_time_without_a_drain() {
+    let (mut fleet, mut batches) = (Fleet::new(), Vec::new());
+    fleet.world.done(restart(&[1, 2, 3, 4, 5]));
+    while outcome(&fleet.world, Kind::KubeletRestart) == "open" && batches.len() < 5 {
+        let jobs = fleet.restarts();
+        assert_eq!(fleet.restarts(), jobs, "no other job starts until these have ended");
+        batches.push((jobs.iter().filter(|job| job.node <= id(3)).count(), jobs.len()));
+        jobs.iter().for_each(|job| fleet.execute(job));
+    }
+    assert_eq!(batches, [(1, 2), (1, 2), (1, 1)]);
+    assert_eq!(outcome(&fleet.world, Kind::KubeletRestart), "Succeeded");
+    assert!((1..=5).all(|machine| fleet.step(&id(machine)).is_none()));
+}
+
+#[test]
+fn failed_kubelet_restart_stops_the_operation_until_it_is_retried() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(restart(&[4, 5]));
+    let job = fleet.restarts().remove(0);
+    fleet.end(&job, failed("no cgroups"));
+    assert_eq!(fleet.restarts(), []);
+    fleet.world.done(retry(&fleet.world, Kind::KubeletRestart));
+    assert_eq!(fleet.restarts()[0].node, job.node);
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::KubeletRestart), "Succeeded");
+}
+
+#[test]
+fn kubelet_restart_waits_during_a_pause_unless_it_is_urgent_and_ends_when_cancelled() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(steer(MaintenanceAction::Pause));
+    fleet.world.done(restart(&[1, 2]));
+    assert_eq!(fleet.restarts(), []);
+    fleet.world.done(MaintainNodes { now: true, ..restart(&[1, 2]) });
+    let job = fleet.restarts().remove(0);
+    fleet.world.done(cancel(&fleet.world, Kind::KubeletRestart));
+    fleet.execute(&job);
+    assert_eq!((fleet.restarts(), outcome(&fleet.world, Kind::KubeletRestart).as_str()), (vec![], "Cancelled"));
+}
