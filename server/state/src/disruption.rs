@@ -71,7 +71,7 @@ pub enum Rule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Display, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Override {
-    /// A user has requested a drain, a reboot or a removal, or has started a rollout with `--now`.
+    /// A user has requested the work for the node, or has started a rollout with `--now`.
     Requested,
     /// A user has requested the work with `--now`, or with a command that always starts immediately.
     Now,
