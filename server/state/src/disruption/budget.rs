@@ -16,6 +16,8 @@ pub enum Availability {
     Available,
     /// A user has excluded the node from the running rollout, so it does not count even if it is down.
     Skipped,
+    /// The node may be down, but its Node was last seen to be Ready, so it may still serve workloads.
+    Unknown,
     /// The node is not Ready, or stays cordoned until a user acts.
     Unavailable,
     /// The node is in a maintenance cycle, or has a disruptive job.
@@ -25,7 +27,7 @@ pub enum Availability {
 impl Availability {
     /// Checks whether the node uses a unit of its pool's budget.
     pub const fn is_down(self) -> bool {
-        matches!(self, Self::Unavailable | Self::InMaintenance)
+        matches!(self, Self::Unknown | Self::Unavailable | Self::InMaintenance)
     }
 }
 
@@ -55,8 +57,10 @@ impl PoolUsage {
 
     /// Checks whether starting maintenance on a worker that counts as `node` would violate `rule`.
     pub fn violates(self, rule: Rule, node: Availability) -> bool {
+        let is_known_down = node.is_down() && node != Availability::Unknown;
+        let others_down = self.down.saturating_sub(u32::from(node.is_down()));
         (rule == Rule::Concurrency && self.in_maintenance >= self.budget)
-            || (rule == Rule::Budget && self.down >= self.budget && !node.is_down())
+            || (rule == Rule::Budget && others_down >= self.budget && !is_known_down)
     }
 }
 
@@ -73,16 +77,17 @@ impl Cluster {
         let has_job = node.has_joined() && node.open_jobs().any(|job| Disruption::of(job.kind).is_some());
         let is_skipped =
             record.running().is_some_and(|it| own.skipped_in == it.number && own.tolerated_failure.is_none());
+        // The Node may have become Ready since the last sync listed it.
+        let is_listed = node.placement().is_some_and(|place| record.unavailable.contains(&place.name));
+        let ready_ms = node.api.as_ref().filter(|it| it.node.as_ref().is_some_and(|it| it.ready)).map(|it| it.at_ms);
         if own.cycle.as_ref().is_some_and(Cycle::is_active) || (has_job && !is_skipped) {
             Availability::InMaintenance
         } else if is_skipped {
             Availability::Skipped
-        } else if own.cycle.is_some()
-            || (node.has_joined() && !node.counts_as_ready())
-            || node.is_returning()
-            || node.placement().is_some_and(|place| record.unavailable.contains(&place.name))
-        {
+        } else if own.cycle.is_some() || (is_listed && ready_ms.is_none_or(|at_ms| at_ms < record.sync_started_ms)) {
             Availability::Unavailable
+        } else if is_listed || (node.has_joined() && !node.counts_as_ready()) || node.is_returning() {
+            if ready_ms.is_some() { Availability::Unknown } else { Availability::Unavailable }
         } else {
             Availability::Available
         }
