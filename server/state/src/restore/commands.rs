@@ -232,8 +232,10 @@ impl RestoreCluster {
         }
         let cluster = state.cluster(&self.cluster)?;
         let able = state.control_planes(&cluster.id).filter(|it| why_unable(it, JobKind::PrepareRestore).is_none());
-        let best =
-            able.max_by_key(|it| (has_endpoint(cluster, it), it.label() == snapshot.node.as_str(), it.has_joined()));
+        // A machine that is being installed may have the name of the one that took the snapshot.
+        let best = able.max_by_key(|it| {
+            (has_endpoint(cluster, it), !state.is_installing(it), it.label() == snapshot.node.as_str(), it.has_joined())
+        });
         best.map(|node| node.id.clone()).ok_or_else(|| Refusal::Etcd(msg::no_restore_target()))
     }
 
