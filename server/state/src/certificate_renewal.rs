@@ -66,7 +66,7 @@ impl State {
         let expired = if is_clock_suspect { Override::Repair } else { Override::Expired };
         let renewal = self.renewal(node);
         let all = [
-            Some(Override::Expiring),
+            node.has_due_certificates(self.wall_ms(now_ms)).then_some(Override::Expiring),
             self.has_expired(node, now_ms).then_some(expired),
             renewal.is_some_and(|it| it.requested).then_some(Override::Now),
             renewal.is_some_and(|it| now_ms < it.forced_until_ms).then_some(Override::Forced),
