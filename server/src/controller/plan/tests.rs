@@ -16,12 +16,12 @@ use muster_state::{
 
 use super::{PlanInput, PlannedAction, plan};
 
-mod data_model;
 mod etcd;
 mod imported;
 mod join_model;
 mod joins;
 mod leader;
+mod operation_model;
 mod preflight;
 
 fn command(planned: &PlannedAction) -> Option<&Command> {

@@ -1,0 +1,364 @@
+//! A model-based test that starts every kind of operation at every stage of every other, with faults
+//! and leader changes.
+//!
+//! It runs the real replicated state, planners and checks of encryption keys. `cluster` and `agent`
+//! model the machines and etcd, `user` the operations, and only `leader` knows how maintenance is
+//! scheduled. [`Invariant`] lists what is checked. `rules` shows that each rule of the disruption policy
+//! is needed for one of them.
+
+mod agent;
+mod cluster;
+mod invariants;
+mod leader;
+mod pairs;
+mod recovery;
+mod rules;
+mod user;
+
+use muster_cluster::condition::ConditionStatus;
+use muster_secrets::seal::{DataKey, Sealer};
+use muster_state::{NodeName, command::RemoveNode, record::Cluster};
+use proptest::{prelude::*, test_runner::RngSeed};
+use std::sync::{Arc, LazyLock};
+
+use self::cluster::{Certificates, ClusterFile, Data, Disk, Fault, Machine};
+use self::invariants::{Invariant, Memory, Urgency};
+use self::leader::Batches;
+use self::user::{Delivery, Edit, Op, operations};
+use super::*;
+
+const VERSION: &str = "v1.36.2";
+/// The index of the first of 3 workers, which follow 3 control planes.
+const WORKER: usize = 3;
+/// The index of a machine that has not enrolled at first, as has the next.
+const SPARE_CONTROL_PLANE: usize = 6;
+const SPARE_WORKER: usize = 7;
+const MACHINES: usize = 8;
+/// The number of Pods on each Node. A drain evicts one in each tick.
+const PODS: u32 = 3;
+const TICK_MS: u64 = 4_000;
+const DELIVERIES: [Delivery; 3] = [Delivery::InOrder, Delivery::Reversed, Delivery::Twice];
+/// The number of random histories, unless `PROPTEST_CASES` asks for new ones.
+const CASES: u32 = 24;
+const PROPTEST_DEFAULT_CASES: u32 = 256;
+
+/// The model at the start of every history.
+static RUNNING: LazyLock<Model> = LazyLock::new(Model::new);
+
+#[derive(Clone)]
+struct Model {
+    world: World,
+    sealer: Arc<Sealer>,
+    machines: Vec<Machine>,
+    data: Data,
+    /// etcd's data and the disk of the machine that took each snapshot, by snapshot ID.
+    snapshots: BTreeMap<String, (Data, Disk)>,
+    /// Every file that the user has applied, oldest first.
+    files: Vec<ClusterFile>,
+    /// The last accepted file, according to the records. A fleet restore reverts it.
+    accepted: ClusterFile,
+    backup: Option<(State, ClusterFile)>,
+    batches: Batches,
+    memory: Memory,
+    history: Vec<Op>,
+    /// Why Muster last refused a user's request.
+    last_refusal: String,
+    /// The first invariant that was violated, with a description.
+    violation: Option<(Invariant, String)>,
+    /// The last number that was used for a key, a snapshot, an etcd member or an enrolment.
+    serial: u32,
+}
+
+impl Model {
+    /// Returns a running cluster that encrypts its Secrets.
+    fn new() -> Self {
+        let world = World::new(VERSION, 4, 4);
+        let names = ["cp0", "cp1", "cp2", "w0", "w1", "w2", "cp3", "w3"].into_iter().zip(20..);
+        let mut model = Self {
+            machines: names.map(|(name, host)| Machine::new(world.node(name), format!("192.0.2.{host}"))).collect(),
+            world,
+            sealer: Arc::new(Sealer::new("fleet", [DataKey::generate(1).unwrap()]).unwrap()),
+            data: Data::default(),
+            snapshots: BTreeMap::new(),
+            files: Vec::new(),
+            accepted: ClusterFile::default(),
+            backup: None,
+            batches: Batches::default(),
+            memory: Memory::default(),
+            history: Vec::new(),
+            last_refusal: String::new(),
+            violation: None,
+            serial: 100,
+        };
+        for spare in [SPARE_CONTROL_PLANE, SPARE_WORKER] {
+            model.propose(RemoveNode { node: model.machines[spare].id.clone(), reason: String::new(), force: true });
+        }
+        model.memory.budget = 1;
+        model.configure();
+        model.start_server();
+        model.world.add_etcd_key();
+        let key = crate::maintenance::generations::new_hash_key(&model.sealer, &model.world.cluster).unwrap();
+        model.world.state.clusters.get_mut(&model.world.cluster).unwrap().file_hash_key = key;
+        model.apply(&ClusterFile::default().with_new_key(0)).unwrap();
+        model.settle();
+        model.assert_no_violation();
+        assert!(model.is_applied() && model.world.all_ready(), "{}", model.describe());
+        model.world.state.events.clear();
+        model
+    }
+
+    fn after(history: &[Op]) -> Self {
+        let mut model = RUNNING.clone();
+        model.run_ops(history);
+        model
+    }
+
+    fn run_ops(&mut self, ops: &[Op]) {
+        ops.iter().for_each(|op| self.run_op(*op));
+    }
+
+    fn cluster(&self) -> &Cluster {
+        &self.world.state.clusters[&self.world.cluster]
+    }
+
+    /// Returns the machines that have joined and have a node record.
+    fn members(&self) -> impl Iterator<Item = &Machine> {
+        self.machines.iter().filter(|it| it.is_member() && self.world.state.nodes.contains_key(&it.id))
+    }
+
+    fn next_serial(&mut self) -> u32 {
+        self.serial += 1;
+        self.serial
+    }
+
+    /// Applies `command`, and returns whether it was accepted.
+    fn propose(&mut self, command: impl Into<Command>) -> bool {
+        let is_accepted = self.world.state.apply_command(self.world.now_ms, command.into()).is_ok();
+        self.watch();
+        is_accepted
+    }
+
+    fn is_applied(&self) -> bool {
+        self.world.state.configuration_condition(self.cluster()).status == ConditionStatus::True
+    }
+
+    fn describe(&self) -> String {
+        let (state, cluster) = (&self.world.state, self.cluster());
+        let machine = |(at, it): (usize, &Machine)| {
+            let node = self.node(at)?;
+            let (Disk { content, kubelet_version, certificates, member, .. }, work) = (&it.disk, self.work_of(at));
+            let keys: Vec<String> = content.keys().into_iter().map(|key| key.0).collect();
+            let files = (keys, content.verbosity, content.max_pods, kubelet_version, certificates, member);
+            Some(format!("\n{} {work:?} {:?} {files:?} {}: {}", it.name, it.faults, node.phase, node.message))
+        };
+        let machines: String = self.machines.iter().enumerate().filter_map(machine).collect();
+        let event = |it: &muster_state::record::Event| {
+            let machine = self.machines.iter().find(|machine| it.node.as_ref() == Some(&machine.id));
+            format!("\n  {} {}", machine.map_or("-", |it| &it.name), it.message)
+        };
+        let events: String = state.events.iter().rev().take(20).rev().map(event).collect();
+        let waits = state.plan_maintenance(cluster, self.world.now_ms).map(|it| it.plan.waits);
+        let (restore, condition) =
+            (state.restore_progress(cluster, self.world.now_ms), state.configuration_condition(cluster).message);
+        let Self { history, last_refusal, data, .. } = self;
+        format!(
+            "{history:?}\n{condition}; {waits:?}; {restore:?}; last refusal: {last_refusal}\n{data:?}{machines}{events}"
+        )
+    }
+
+    fn tick(&mut self) {
+        if self.violation.is_some() {
+            return;
+        }
+        self.world.now_ms += TICK_MS;
+        for machine in &mut self.machines {
+            machine.downtime = machine.downtime.saturating_sub(1);
+            machine.task.iter_mut().for_each(|task| task.ticks_left = task.ticks_left.saturating_sub(1));
+            if !self.data.cordons.contains(&machine.name) {
+                machine.evicted = 0;
+            }
+        }
+        self.lead();
+        self.data.objects.extend(self.machines.iter().filter_map(Machine::write_key));
+        (0..MACHINES).for_each(|at| self.start_job(at));
+        self.check_data();
+    }
+
+    /// Runs until nothing has happened for longer than any of Muster's delays in a healthy cluster, and
+    /// calls `visit` after each tick.
+    fn settle_with(&mut self, mut visit: impl FnMut(&Self)) {
+        let mut idle = 0;
+        for _ in 0..1_000 {
+            let before = (self.world.state.last_event, self.world.state.last_job);
+            self.tick();
+            visit(self);
+            idle = if before == (self.world.state.last_event, self.world.state.last_job) { idle + 1 } else { 0 };
+            if idle == 8 {
+                return;
+            }
+        }
+        self.require(false, Invariant::Liveness, "a cluster that never settles");
+    }
+
+    fn settle(&mut self) {
+        self.settle_with(|_| {});
+    }
+
+    #[track_caller]
+    fn assert_no_violation(&self) {
+        if let Some((_, description)) = &self.violation {
+            panic!("{description}");
+        }
+    }
+}
+
+/// Runs `history`, checks all invariants, and returns the model as it is before the final recovery.
+#[track_caller]
+fn run(history: &[Op]) -> Model {
+    let model = Model::after(history);
+    model.clone().recover().assert_no_violation();
+    model
+}
+
+const ADD_KEY: [Op; 2] = [Op::Apply(Edit::AddKey), Op::Settle];
+const REMOVE_KEY: [Op; 3] = [Op::Rewrite, Op::Apply(Edit::RemoveKey), Op::Settle];
+
+#[test]
+fn key_rotation_completes() {
+    let model = run(&[&ADD_KEY[..], &REMOVE_KEY].concat());
+    assert!(model.is_applied() && model.files.len() == 3 && model.accepted == model.files[2]);
+}
+
+#[test]
+fn key_stays_if_a_restore_brings_back_its_objects_after_the_removal_was_accepted() {
+    for restore in [Op::RestoreCluster(0), Op::RestoreByHand(0)] {
+        let removal = [Op::Snapshot, Op::Rewrite, Op::Pause, Op::Apply(Edit::RemoveKey)];
+        let model = run(&[&ADD_KEY[..], &removal, &[restore, Op::Settle, Op::Resume, Op::Roll, Op::Settle]].concat());
+        assert!(model.accepted == model.files[2] && model.machines[0].has(&model.files[1]), "{}", model.describe());
+    }
+}
+
+#[test]
+fn fleet_restored_from_an_old_backup_leaves_the_cluster_alone() {
+    let later = [&ADD_KEY[..], &REMOVE_KEY, &[Op::Apply(Edit::Kubelet), Op::Settle]].concat();
+    let model = run(&[&[Op::Backup], &later[..], &[Op::RestoreFleet, Op::Settle, Op::Resume, Op::Settle]].concat());
+    assert!(model.members().all(|it| it.has(&model.files[3])) && !model.is_applied(), "{}", model.describe());
+}
+
+#[test]
+fn other_content_with_the_number_of_a_lost_generation_is_rolled_out() {
+    let lost = [Op::Backup, Op::Apply(Edit::AddReadKey), Op::Settle, Op::RestoreFleet, Op::Settle];
+    let model = run(&[&lost[..], &[Op::Apply(Edit::AddReadKey), Op::Resume, Op::Settle]].concat());
+    assert!(model.is_applied() && model.accepted == model.files[2], "{}", model.describe());
+}
+
+#[test]
+fn snapshot_from_before_a_rotation_is_restored_with_its_keys_and_todays_cordons() {
+    let before = [Op::Drain(WORKER, Urgency::Normal), Op::Settle, Op::Snapshot, Op::Uncordon(WORKER)];
+    let model = run(&[&before[..], &ADD_KEY, &REMOVE_KEY, &[Op::RestoreCluster(usize::MAX), Op::Settle]].concat());
+    assert!(model.has_all_members() && model.members().all(|it| it.has(&model.files[0])), "{}", model.describe());
+    assert!(model.data.cordons.is_empty());
+}
+
+#[test]
+fn each_operation_has_its_effect() {
+    let after = |ops: &[Op]| run(&[&[Op::Snapshot], ops, &[Op::Settle]].concat());
+    let normal = Urgency::Normal;
+    assert!(after(&[Op::Upgrade(normal)]).members().all(|it| it.disk.kubelet_version != VERSION));
+    let rebooted = after(&[Op::Reboot(0, normal), Op::Reboot(WORKER, normal)]);
+    assert_eq!(rebooted.members().filter(|it| it.boots == 1).count(), 2);
+    let off = [Op::Inject(WORKER + 1, Fault::PoweredOff), Op::RemovePoweredOff(WORKER + 1)];
+    let removed = after(&[&off[..], &[Op::Remove(0, normal), Op::Remove(WORKER, normal)]].concat());
+    assert_eq!((removed.members().count(), removed.world.etcd.len()), (3, 2));
+    let grown = after(&[Op::Join(SPARE_CONTROL_PLANE), Op::NetworkBoot(SPARE_WORKER)]);
+    assert_eq!((grown.members().count(), grown.world.etcd.len()), (MACHINES, 4));
+    let reinstalled = after(&[Op::NetworkBoot(0), Op::RemoveMember(0), Op::Tick(1), Op::Wipe(0)]);
+    assert!(reinstalled.machines[0].is_up() && reinstalled.is_etcd_member(0));
+    let restored = after(&[Op::ChangeData, Op::Inject(0, Fault::PoweredOff), Op::RestoreCluster(0)]);
+    assert_eq!((restored.data.uid, restored.healthy_members()), (0, 2));
+}
+
+#[test]
+fn failed_renewal_waits_for_the_window_once_no_certificate_is_due() {
+    let failure = [Op::Inject(0, Fault::FailingJob), Op::Age(Some(0), Certificates::Due), Op::Tick(3)];
+    run(&[&failure[..], &[Op::Age(Some(0), Certificates::Valid), Op::CloseWindow, Op::Settle]].concat());
+}
+
+#[test]
+fn worker_that_only_seems_to_be_down_needs_room_in_the_budget() {
+    let (other, drain) = (Op::Inject(WORKER + 1, Fault::NotReady), Op::Drain(WORKER, Urgency::Normal));
+    run(&[other, Op::Inject(WORKER, Fault::Disconnected), drain, Op::Settle]);
+    let listed = [Op::Inject(WORKER, Fault::NotReady), Op::Drain(WORKER + 1, Urgency::Now), Op::Tick(4)];
+    run(&[&listed[..], &[Op::Heal, drain, Op::Settle]].concat());
+    assert!(run(&[Op::Inject(WORKER, Fault::Disconnected), drain, Op::Settle]).is_cordoned(WORKER));
+}
+
+#[test]
+fn restore_prefers_a_running_control_plane_to_one_that_is_being_installed() {
+    let model = run(&[Op::Snapshot, Op::NetworkBoot(0), Op::RestoreCluster(0)]);
+    assert_ne!(model.cluster().restore.as_ref().unwrap().node, model.machines[0].id);
+}
+
+/// Returns histories that concentrate on keys, snapshots and restores.
+fn data_histories() -> impl Strategy<Value = Vec<Op>> {
+    let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);
+    let edit = prop_oneof![
+        3 => Just(Edit::AddKey),
+        3 => Just(Edit::RemoveKey),
+        1 => Just(Edit::AddReadKey),
+        1 => Just(Edit::ApiServer),
+        1 => Just(Edit::Kubelet),
+        2 => earlier().prop_map(Edit::Revert),
+    ];
+    let op = prop_oneof![
+        8 => edit.prop_map(Op::Apply),
+        3 => Just(Op::Snapshot),
+        3 => Just(Op::Backup),
+        3 => Just(Op::RestoreFleet),
+        3 => earlier().prop_map(Op::RestoreCluster),
+        1 => earlier().prop_map(Op::RestoreByHand),
+        3 => Just(Op::Rewrite),
+        3 => Just(Op::Resume),
+        4 => proptest::sample::select(&[Op::Pause, Op::Cancel, Op::Roll, Op::Heal][..]),
+        2 => prop_oneof![machine().prop_map(|at| Op::Drain(at, Urgency::Normal)), machine().prop_map(Op::Uncordon)],
+        1 => machine().prop_map(|at| Op::Inject(at, Fault::Disconnected)),
+    ];
+    let wait = prop_oneof![2 => Just(Op::Settle), 1 => Just(Op::Tick(0)), 2 => (1..30_u8).prop_map(Op::Tick)];
+    proptest::collection::vec((op, wait), 4..20).prop_map(|ops| ops.into_iter().flat_map(<[Op; 2]>::from).collect())
+}
+
+/// Returns histories of all operations, with leader changes.
+fn mixed_histories() -> impl Strategy<Value = Vec<Op>> {
+    let operation = (0..WORKER, WORKER..SPARE_CONTROL_PLANE)
+        .prop_flat_map(|(control_plane, worker)| proptest::sample::select(operations(control_plane, worker)));
+    let other = prop_oneof![
+        6 => Just(Op::Tick(0)),
+        2 => Just(Op::ChangeLeader),
+        2 => proptest::sample::select(&DELIVERIES[..]).prop_map(Op::Deliver),
+        2 => Just(Op::Heal),
+        1 => proptest::sample::select(&[Op::Resume, Op::OpenWindow, Op::Backup, Op::RestoreFleet][..]),
+    ];
+    let step =
+        (operation, other, 0..10_u8).prop_map(|(ops, other, ticks)| [ops, vec![other, Op::Tick(ticks)]].concat());
+    proptest::collection::vec(step, 3..12).prop_map(|steps| [vec![Op::Snapshot], steps.concat()].concat())
+}
+
+fn config() -> ProptestConfig {
+    let config = ProptestConfig { failure_persistence: None, max_shrink_time: 60_000, ..ProptestConfig::default() };
+    let is_default = config.cases == PROPTEST_DEFAULT_CASES;
+    if is_default { ProptestConfig { cases: CASES, rng_seed: RngSeed::Fixed(1), ..config } } else { config }
+}
+
+proptest! {
+    #![proptest_config(config())]
+
+    #[test]
+    fn no_history_loses_data_or_reports_false_success(history in data_histories()) {
+        run(&history);
+    }
+
+    #[test]
+    fn no_mix_of_operations_violates_an_invariant(history in mixed_histories()) {
+        run(&history);
+    }
+}

@@ -1,0 +1,296 @@
+//! The safety invariants. They never ask the disruption policy.
+//!
+//! The records show only when Muster decides something. Each decision is judged at that moment,
+//! because no decision can foresee a later fault or pause. The evidence is the real state of the
+//! machines, and the model's own memory of what the user asked for.
+
+use muster_cluster::JobArgument;
+use muster_state::{
+    JobId,
+    maintenance::record::{Purpose, Step},
+    record::{Job, RestoreStage},
+};
+
+use super::agent::Impact;
+use super::*;
+
+/// The age at which a drain no longer delays the control planes (docs/clusters/drain-reboot.md).
+const SLOW_DRAIN_MS: u64 = 30_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Invariant {
+    /// Nothing disruptive starts during a restore.
+    Restore,
+    /// Nothing disruptive starts while etcd holds unexpected data.
+    DataChanged,
+    /// Nothing disruptive starts while the cluster is paused.
+    Pause,
+    /// Nothing disruptive starts while the maintenance window is closed.
+    Window,
+    /// At most `maxUnavailable` nodes of a pool are in maintenance at once.
+    Concurrency,
+    /// No available worker is drained while `maxUnavailable` workers are unavailable.
+    Budget,
+    /// Only one control plane at a time is stopped, or joins etcd.
+    Exclusion,
+    /// etcd never loses its quorum through Muster, unless it has too few members to restart any.
+    Quorum,
+    /// No disk with the data of a listed etcd member is wiped.
+    EtcdMember,
+    /// No control plane restarts while a drain makes progress.
+    Drains,
+    /// A restored etcd never runs beside an old member, and starts above every earlier revision.
+    SplitBrain,
+    /// Every running API server can read every stored object.
+    Readable,
+    /// If `ConfigurationApplied` is `True`, every node has the content of the last accepted file.
+    Applied,
+    /// The file that describes what runs is accepted, and changes nothing on the nodes.
+    Adoption,
+    /// Once all faults have ended and the user follows the status, all work ends and no Node is cordoned.
+    Liveness,
+}
+
+/// How a user has asked for work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    Normal,
+    /// With `--now`, or for a renewal with `--force`.
+    Now,
+}
+
+/// What the user has asked for, and what Muster has already decided.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Memory {
+    pub(super) is_paused: bool,
+    /// Whether the fleet was restored, and the user has neither resumed the cluster nor applied its file.
+    pub(super) is_outdated: bool,
+    pub(super) is_window_closed: bool,
+    pub(super) has_changed_data: bool,
+    pub(super) is_restoring: bool,
+    pub(super) rollout_ignores_window: bool,
+    /// The workers' `maxUnavailable`.
+    pub(super) budget: usize,
+    pub(super) nodes: [NodeMemory; MACHINES],
+    /// The ID and the revision of the last restored etcd.
+    restored: (u64, u64),
+    member_removal: Option<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct NodeMemory {
+    /// The requested drains, reboots and removals that have not begun.
+    pub(super) requests: Vec<(Purpose, Urgency)>,
+    pub(super) renewal: Option<Urgency>,
+    pub(super) is_skipped: bool,
+    /// Whether a removal has passed the point of no return.
+    is_leaving: bool,
+    /// Whether it is drained for work that is still to come.
+    awaits_work: bool,
+    /// When its last maintenance began.
+    began_ms: u64,
+    /// The IDs and creation times of its instructions.
+    jobs: Vec<(JobId, u64)>,
+}
+
+impl NodeMemory {
+    fn request(&self, purpose: Purpose) -> Option<Urgency> {
+        self.requests.iter().filter(|it| it.0 == purpose).map(|it| it.1).max()
+    }
+}
+
+fn follows_drain(kind: JobKind) -> bool {
+    matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot | JobKind::LeaveControlPlane | JobKind::Decommission)
+}
+
+/// Returns the invariants that a user waives with a request.
+fn waived_by(request: Option<Urgency>) -> &'static [Invariant] {
+    match request {
+        None => &[],
+        Some(Urgency::Normal) => &[Invariant::Window],
+        Some(Urgency::Now) => &[Invariant::Window, Invariant::Pause, Invariant::Concurrency, Invariant::Budget],
+    }
+}
+
+impl Model {
+    /// Records the first violation. The model then stops.
+    pub(super) fn require(&mut self, holds: bool, invariant: Invariant, what: &str) {
+        if !holds && self.violation.is_none() {
+            self.violation = Some((invariant, format!("{invariant:?} is violated by {what}\n{}", self.describe())));
+        }
+    }
+
+    /// Judges the decisions that Muster has made since the last call.
+    pub(super) fn watch(&mut self) {
+        let cluster = &self.world.state.clusters[&self.world.cluster];
+        let (memory, stage) = (&mut self.memory, cluster.restore.as_ref().map(|it| it.stage));
+        // A repeated request has no effect once the restored etcd runs.
+        memory.is_restoring &= stage < Some(RestoreStage::Rejoin);
+        memory.has_changed_data &= stage != Some(RestoreStage::Start);
+        if cluster.maintenance.running().is_none() {
+            memory.rollout_ignores_window = false;
+            memory.nodes.iter_mut().for_each(|it| it.is_skipped = false);
+        }
+        let removal = cluster.etcd.iter().flat_map(|view| &view.removals).map(|it| it.member.clone()).next();
+        if std::mem::replace(&mut memory.member_removal, removal.clone()) != removal && removal.is_some() {
+            self.check_start(&[], waived_by(Some(Urgency::Now)), "a member's removal");
+        }
+        for at in 0..MACHINES {
+            self.watch_drain(at);
+            let is_new = |job: &&Job| !self.memory.nodes[at].jobs.contains(&(job.id.clone(), job.created_ms));
+            let new: Vec<Job> = self.instructions(at).filter(is_new).cloned().collect();
+            new.iter().for_each(|job| self.check_job(at, job));
+            self.memory.nodes[at].jobs = self.instructions(at).map(|job| (job.id.clone(), job.created_ms)).collect();
+        }
+    }
+
+    fn watch_drain(&mut self, at: usize) {
+        let cycle = self.node(at).and_then(|node| node.maintenance.cycle.as_ref());
+        let cycle = cycle.map(|it| (it.began_ms, it.purpose, it.step));
+        let memory = &mut self.memory.nodes[at];
+        memory.awaits_work &= matches!(cycle, Some((.., Step::Draining | Step::Drained)));
+        let Some((began_ms, purpose, step)) = cycle else { return };
+        if std::mem::replace(&mut memory.began_ms, began_ms) == began_ms || step != Step::Draining {
+            return;
+        }
+        let of_rollout = (purpose == Purpose::Update && self.memory.rollout_ignores_window).then_some(Urgency::Normal);
+        let waived = waived_by(self.memory.nodes[at].request(purpose).or(of_rollout));
+        let machine = &self.machines[at];
+        let is_unavailable = |it: usize| self.is_unavailable(it);
+        let fits = machine.is_control_plane || is_unavailable(at) || self.has_room(at, is_unavailable);
+        let has_slot = self.has_room(at, |it| self.is_in_maintenance(it));
+        let what = format!("the drain of {} ({purpose})", machine.name);
+        self.check_start(&[(Invariant::Concurrency, has_slot), (Invariant::Budget, fits)], waived, &what);
+        let memory = &mut self.memory.nodes[at];
+        memory.awaits_work = true;
+        // A removal drains again if its machine turns out to be running.
+        memory.requests.retain(|it| it.0 != purpose || purpose == Purpose::Remove);
+    }
+
+    fn check_job(&mut self, at: usize, job: &Job) {
+        let (machine, impact) = (&self.machines[at], Impact::of(job));
+        let what = format!("{} on {}", job.kind, machine.name);
+        if matches!(job.argument(), JobArgument::Restore(_)) {
+            let is_wanted = job.kind != JobKind::StopControlPlane || self.memory.is_restoring;
+            return self.require(is_wanted, Invariant::Quorum, &what);
+        }
+        let is_alone = (0..MACHINES).all(|it| it == at || !self.is_busy_control_plane(it));
+        let checks = match impact {
+            Impact::None => return,
+            Impact::Wipe => vec![(Invariant::EtcdMember, !self.is_etcd_member(at))],
+            Impact::JoinEtcd => vec![(Invariant::Exclusion, is_alone)],
+            Impact::Restart if machine.is_control_plane => vec![
+                (Invariant::Exclusion, is_alone),
+                (Invariant::Quorum, self.can_spare(at)),
+                (Invariant::Drains, !(0..MACHINES).any(|it| self.is_drain_progressing(it))),
+            ],
+            Impact::Restart => vec![(Invariant::Concurrency, self.has_room(at, |it| self.is_in_maintenance(it)))],
+        };
+        self.check_start(&checks, &self.waived_for(at, job.kind), &what);
+        let memory = &mut self.memory.nodes[at];
+        memory.is_leaving |= matches!(job.kind, JobKind::LeaveControlPlane | JobKind::Decommission);
+    }
+
+    /// Returns the invariants that do not apply to a job of this kind on machine `at`.
+    fn waived_for(&self, at: usize, kind: JobKind) -> Vec<Invariant> {
+        use Invariant::{DataChanged, Drains, Pause, Quorum, Restore, Window};
+        let (memory, certificates) = (&self.memory.nodes[at], self.machines[at].disk.certificates);
+        let is_out_of_service = self.is_cordoned(at) || memory.is_leaving;
+        match kind {
+            JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
+            JobKind::JoinEtcd => vec![Pause, Window],
+            JobKind::RenewCertificates => match (certificates, memory.renewal) {
+                (Certificates::Expired, _) => vec![DataChanged, Pause, Window, Quorum, Drains],
+                (_, Some(Urgency::Now)) => vec![Pause, Window, Quorum],
+                (_, Some(Urgency::Normal)) => vec![Pause, Window],
+                (Certificates::Due, None) => vec![Window],
+                (Certificates::Valid, None) => Vec::new(),
+            },
+            _ if follows_drain(kind) && is_out_of_service => waived_by(Some(Urgency::Now)).to_vec(),
+            JobKind::UpdateControlPlane if self.memory.rollout_ignores_window => vec![Window],
+            _ => Vec::new(),
+        }
+    }
+
+    /// Checks what applies to every disruption, and then `checks`.
+    fn check_start(&mut self, checks: &[(Invariant, bool)], waived: &[Invariant], what: &str) {
+        let memory = &self.memory;
+        let common = [
+            (Invariant::Restore, !memory.is_restoring),
+            (Invariant::DataChanged, !memory.has_changed_data),
+            (Invariant::Pause, !memory.is_paused && !memory.is_outdated),
+            (Invariant::Window, !memory.is_window_closed),
+        ];
+        for (invariant, holds) in common.iter().chain(checks) {
+            self.require(*holds || waived.contains(invariant), *invariant, what);
+        }
+    }
+
+    /// Checks whether fewer than `maxUnavailable` other nodes of the pool of machine `at` count.
+    fn has_room(&self, at: usize, counts: impl Fn(usize) -> bool) -> bool {
+        let is_control_plane = self.machines[at].is_control_plane;
+        let pool = (0..MACHINES).filter(|it| *it != at && self.machines[*it].is_control_plane == is_control_plane);
+        let budget = if is_control_plane { 1 } else { self.memory.budget };
+        pool.filter(|it| !self.memory.nodes[*it].is_skipped && counts(*it)).count() < budget
+    }
+
+    /// Checks whether machine `at` runs a disruptive job, or is about to. A machine that Muster cannot reach
+    /// counts as down instead.
+    fn has_disruptive_job(&self, at: usize, counts: impl Fn(&Job) -> bool) -> bool {
+        let machine = &self.machines[at];
+        let running = machine.task.iter().filter(|task| task.ticks_left > 0).map(|task| &task.job);
+        machine.is_reachable()
+            && running.chain(self.instructions(at)).any(|it| Impact::of(it) != Impact::None && counts(it))
+    }
+
+    fn is_busy_control_plane(&self, at: usize) -> bool {
+        let machine = &self.machines[at];
+        machine.is_control_plane
+            && (self.has_disruptive_job(at, |job| Impact::of(job) != Impact::Wipe)
+                || (machine.is_reachable() && machine.is_member() && machine.downtime > 0))
+    }
+
+    fn is_in_maintenance(&self, at: usize) -> bool {
+        self.memory.nodes[at].awaits_work || self.has_disruptive_job(at, |job| follows_drain(job.kind))
+    }
+
+    fn is_unavailable(&self, at: usize) -> bool {
+        let machine = &self.machines[at];
+        // The Node of a machine that was removed while it was off is gone.
+        let is_in_pool = machine.is_member() && self.node(at).is_some();
+        is_in_pool && (!machine.is_ready() || self.is_cordoned(at) || self.is_in_maintenance(at))
+    }
+
+    /// Checks whether etcd loses nothing that it could keep if machine `at` stops.
+    fn can_spare(&self, at: usize) -> bool {
+        let (healthy, members) = (self.healthy_members(), self.world.etcd.len());
+        let votes = self.is_etcd_member(at) && self.machines[at].is_up();
+        !votes || healthy == members || 2 * (healthy - 1) > members
+    }
+
+    fn is_drain_progressing(&self, at: usize) -> bool {
+        let (machine, memory, now_ms) = (&self.machines[at], &self.memory.nodes[at], self.world.now_ms);
+        memory.awaits_work
+            && (1..PODS).contains(&machine.evicted)
+            && now_ms <= machine.evicted_ms + TICK_MS
+            && now_ms < memory.began_ms + SLOW_DRAIN_MS
+    }
+
+    /// Checks the start of a restored etcd on machine `at`.
+    pub(super) fn check_restore(&mut self, at: usize, id: u64, revision: u64) {
+        let runs_etcd = |it: &Machine| it.disk.member.is_some() && it.is_member() && !it.is_off();
+        let is_alone = (0..MACHINES).all(|it| it == at || !runs_etcd(&self.machines[it]));
+        self.require(is_alone, Invariant::SplitBrain, "an old member that still runs");
+        let (last_id, last_revision) = std::mem::replace(&mut self.memory.restored, (id, revision));
+        self.require(id == last_id || revision > last_revision, Invariant::SplitBrain, "a revision that goes back");
+    }
+
+    pub(super) fn check_data(&mut self) {
+        self.require(self.machines.iter().all(|it| it.can_read(&self.data)), Invariant::Readable, "a missing key");
+        let differs = |at: usize| {
+            let machine = &self.machines[at];
+            machine.is_member() && self.node(at).is_some_and(Node::has_joined) && !machine.has(&self.accepted)
+        };
+        self.require(!(0..MACHINES).any(differs) || !self.is_applied(), Invariant::Applied, "a false success");
+    }
+}

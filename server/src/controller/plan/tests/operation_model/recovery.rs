@@ -1,0 +1,141 @@
+//! The end of every history: all faults end, and a user does what the status asks for.
+
+use muster_state::{maintenance::record::Step, restore::RestoreProgress};
+
+use super::*;
+
+/// The number of times that the user looks at the status.
+const ROUNDS: usize = 8;
+/// The time between two looks, which lets the longest backoff of a job expire.
+const ROUND_MS: u64 = 300_000;
+
+impl Model {
+    /// Ends all faults, and checks that all work ends and that the records can be made to match the cluster.
+    pub(super) fn recover(mut self) -> Self {
+        self.run_ops(&[Op::Deliver(Delivery::InOrder), Op::Heal, Op::Settle]);
+        let mut updates = self.adopt();
+        self.finish();
+        if updates.is_none() && !self.is_applied() {
+            updates = self.adopt();
+            self.finish();
+        }
+        if let Some(updates) = updates {
+            self.require(self.is_applied(), Invariant::Adoption, "a file that is never applied");
+            let is_unchanged = self.machines.iter().zip(updates).all(|(it, before)| it.disk.updates <= before);
+            self.require(is_unchanged, Invariant::Adoption, "an update");
+        }
+        self
+    }
+
+    /// Applies the file that describes what runs, and returns each machine's number of updates. Returns
+    /// `None` if there is no such file, or if Muster has a reason to refuse any change.
+    fn adopt(&mut self) -> Option<Vec<u32>> {
+        let file = self.members().next()?.disk.content.clone();
+        let is_upgrading = self.cluster().maintenance.running().is_some_and(|it| !it.releases.is_empty());
+        let has_failure = self.world.state.nodes.values().any(|node| node.maintenance.failure.is_some());
+        let is_healthy = self.has_quorum() && self.members().all(|it| it.has(&file) && it.is_up() && !it.disk.has_left);
+        let is_blocked = is_upgrading
+            || (has_failure && self.cluster().maintenance.running().is_none())
+            || self.cluster().is_restoring();
+        if self.violation.is_some() || is_blocked || !is_healthy || self.healthy_members() < self.world.etcd.len() {
+            return None;
+        }
+        if let Err(why) = self.apply(&file) {
+            self.require(false, Invariant::Adoption, &why);
+        }
+        Some(self.machines.iter().map(|it| it.disk.updates).collect())
+    }
+
+    fn finish(&mut self) {
+        for round in 0..ROUNDS {
+            let advice = self.advice();
+            if self.violation.is_some() || (advice.is_empty() && self.is_idle()) {
+                return;
+            }
+            self.run_ops(&advice);
+            if round > 0 {
+                self.unblock_cluster();
+                self.world.now_ms += ROUND_MS;
+            }
+            self.run_op(Op::Settle);
+        }
+        self.require(self.is_idle(), Invariant::Liveness, "work that never ends");
+    }
+
+    /// Returns what the status asks a user to do. Nothing here cancels work, which would hide a deadlock.
+    fn advice(&self) -> Vec<Op> {
+        let cluster = self.cluster();
+        let holds_joins = cluster.restore.as_ref().is_some_and(|it| it.holds_joins);
+        let mut all = vec![
+            (self.memory.is_window_closed, Op::OpenWindow),
+            (cluster.has_changed_data(), Op::AcceptData),
+            (cluster.maintenance.paused || cluster.safety_pause().is_some() || holds_joins, Op::Resume),
+        ];
+        for (at, node) in (0..MACHINES).filter_map(|at| Some((at, self.node(at)?))) {
+            let (own, machine) = (&node.maintenance, &self.machines[at]);
+            let is_held = own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Held);
+            all.extend([
+                (own.failure.as_ref().is_some_and(|why| why.to_string().contains("kubectl replace")), Op::Rewrite),
+                (own.failure.is_some() || node.failure.is_some(), Op::Retry(at)),
+                (is_held && own.request.is_none() && own.removal.is_none(), Op::Uncordon(at)),
+                (machine.runs_from_memory && self.is_etcd_member(at), Op::RemoveMember(at)),
+                (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
+            ]);
+        }
+        // The member of a machine that was forgotten stays in etcd.
+        let is_forgotten = |at: &usize| self.node(*at).is_none() && self.is_etcd_member(*at);
+        all.extend((0..MACHINES).filter(is_forgotten).map(|at| (true, Op::RemoveMember(at))));
+        all.into_iter().filter_map(|(is_asked_for, op)| is_asked_for.then_some(op)).collect()
+    }
+
+    /// Repeats a blocked restore, restores a cluster that has lost its quorum for good, or applies the file
+    /// that a join or a rollout waits for.
+    fn unblock_cluster(&mut self) {
+        let (state, cluster) = (&self.world.state, self.cluster());
+        let progress = state.restore_progress(cluster, self.world.now_ms);
+        let is_lost = |it: &&EtcdMember| !self.members().any(|host| host.disk.member.as_ref() == Some(&it.id));
+        let has_lost_quorum = 2 * self.world.etcd.iter().filter(is_lost).count() >= self.world.etcd.len();
+        let waits_for_file = state.nodes_ahead(cluster).next().is_some()
+            || (cluster.maintenance.running().is_none() && state.why_control_planes_wait(cluster).is_some());
+        if let Some((restore, RestoreProgress::Blocked(_))) = cluster.restore.as_ref().zip(progress) {
+            let snapshot = restore.target.snapshot;
+            let forgotten = (0..MACHINES).filter(|at| self.node(*at).is_none());
+            self.run_ops(&forgotten.map(|at| Op::Inject(at, Fault::PoweredOff)).collect::<Vec<Op>>());
+            self.restore_cluster(snapshot);
+        } else if has_lost_quorum && !cluster.is_restoring() {
+            self.run_op(Op::RestoreCluster(0));
+        } else if waits_for_file {
+            let mut files = self.files.clone().into_iter().rev();
+            // The manual asks for the newest file. A rejection names the keys that it must still list.
+            files.any(|file| self.apply(&file).is_ok());
+        }
+    }
+
+    /// Describes the unfinished work of machine `at`.
+    pub(super) fn work_of(&self, at: usize) -> Vec<String> {
+        let Some(node) = self.node(at) else { return Vec::new() };
+        let (own, disk) = (&node.maintenance, &self.machines[at].disk);
+        let work = [
+            own.request.as_ref().map(|it| format!("requested {}", it.purpose)),
+            own.cycle.as_ref().map(|it| format!("{} {:?}", it.purpose, it.step)),
+            own.removal.as_ref().map(|it| format!("removal {}", it.stage)),
+            own.failure.as_ref().map(|_| "failed".to_owned()),
+            node.open_jobs().next().map(|job| job.kind.to_string()),
+            (node.phase != Phase::Ready).then(|| node.phase.to_string()),
+            self.world.state.renewal(node).map(|_| "renewal".to_owned()),
+            (disk.certificates != Certificates::Valid).then(|| format!("{:?}", disk.certificates)),
+            disk.lacks_ca.then(|| "lacks a CA".to_owned()),
+        ];
+        work.into_iter().flatten().collect()
+    }
+
+    fn is_idle(&self) -> bool {
+        let cluster = self.cluster();
+        cluster.maintenance.running().is_none()
+            && !cluster.restore.as_ref().is_some_and(|it| it.is_running())
+            && (0..MACHINES).all(|at| self.work_of(at).is_empty())
+            && self.members().all(Machine::is_ready)
+            && self.has_quorum()
+            && self.data.cordons.is_empty()
+    }
+}
