@@ -82,6 +82,7 @@ pub(super) struct NodeMemory {
     /// The requested drains, reboots and removals that have not begun.
     pub(super) requests: Vec<(Purpose, Urgency)>,
     pub(super) renewal: Option<Urgency>,
+    pub(super) kubelet_restart: Option<Urgency>,
     pub(super) is_skipped: bool,
     /// Whether a removal has passed the point of no return.
     is_leaving: bool,
@@ -198,6 +199,7 @@ impl Model {
         let is_out_of_service = self.is_cordoned(at) || memory.is_leaving;
         match kind {
             JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
+            JobKind::RestartKubelet => waived_by(memory.kubelet_restart).to_vec(),
             JobKind::JoinEtcd => vec![Pause, Window],
             JobKind::RenewCertificates => match (certificates, memory.renewal) {
                 (Certificates::Expired, _) => vec![DataChanged, Pause, Window, Quorum, Drains],
@@ -251,7 +253,8 @@ impl Model {
     }
 
     fn is_in_maintenance(&self, at: usize) -> bool {
-        self.memory.nodes[at].awaits_work || self.has_disruptive_job(at, |job| follows_drain(job.kind))
+        let counts = |job: &Job| job.kind != JobKind::InstallOs && !matches!(job.argument(), JobArgument::Restore(_));
+        self.memory.nodes[at].awaits_work || self.has_disruptive_job(at, counts)
     }
 
     fn is_unavailable(&self, at: usize) -> bool {

@@ -132,6 +132,7 @@ impl Model {
     fn is_idle(&self) -> bool {
         let cluster = self.cluster();
         cluster.maintenance.running().is_none()
+            && self.world.state.open_operations(&cluster.id).next().is_none()
             && !cluster.restore.as_ref().is_some_and(|it| it.is_running())
             && (0..MACHINES).all(|at| self.work_of(at).is_empty())
             && self.members().all(Machine::is_ready)

@@ -1,7 +1,8 @@
 //! The operations of a history. Muster may refuse any of them.
 //!
 //! To add a kind of operation, add a variant to [`Op`], its arm to [`Model::run_op`], and a line to
-//! [`operations`]. The pairwise test and the random histories then include it.
+//! [`operations`]. The pairwise test and the random histories then include it. If its job may bypass a
+//! rule, say so in `Model::waived_for`.
 
 use muster_cluster::{
     artifact::{Artifact, ArtifactFile, ArtifactKind},
@@ -66,6 +67,7 @@ pub(super) enum Op {
     Rewrite,
     Drain(usize, Urgency),
     Reboot(usize, Urgency),
+    RestartKubelet(usize, Urgency),
     Remove(usize, Urgency),
     RemovePoweredOff(usize),
     /// Removes the machine's member from etcd, as `muster etcd remove` does.
@@ -118,6 +120,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
             vec![Op::Drain(at, Normal)],
             vec![Op::Reboot(at, Normal)],
             vec![Op::Reboot(at, Now)],
+            vec![Op::RestartKubelet(at, Normal)],
             vec![Op::Remove(at, Normal)],
             vec![Op::Remove(at, Now)],
             vec![Op::Inject(at, Fault::PoweredOff), Op::RemovePoweredOff(at)],
@@ -191,6 +194,7 @@ impl Model {
             }
             Op::Drain(at, urgency) => self.maintain_node(at, NodeAction::Drain, urgency),
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
+            Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
             Op::Remove(at, urgency) => self.remove(at, urgency, BTreeSet::new()),
             Op::RemovePoweredOff(at) if !self.machines[at].is_off() => {}
             Op::RemovePoweredOff(at) => self.remove(at, Urgency::Normal, [self.machines[at].id.clone()].into()),
@@ -332,6 +336,7 @@ impl Model {
             match action {
                 NodeAction::Drain => memory.requests.push((Purpose::Drain, urgency)),
                 NodeAction::Reboot => memory.requests.push((Purpose::Reboot, urgency)),
+                NodeAction::RestartKubelet => memory.kubelet_restart = memory.kubelet_restart.max(Some(urgency)),
                 NodeAction::Uncordon => memory.requests.clear(),
                 _ => memory.is_skipped |= action == NodeAction::Skip,
             }
