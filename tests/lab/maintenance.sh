@@ -1,6 +1,6 @@
 #!/bin/bash
-# maintenance.sh: `muster node drain`, `uncordon` and `reboot`, and a pool with `reboot: when-required`, on real Kubernetes: one control
-# plane and two workers. Needs root, and about three minutes.
+# maintenance.sh: `muster node drain`, `uncordon`, `restart-kubelet` and `reboot`, and a pool with `reboot: when-required`, on real
+# Kubernetes: one control plane and two workers. Needs root, and about three minutes.
 set -euo pipefail
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
@@ -22,6 +22,13 @@ muster get nodes
 section "muster node uncordon"
 muster node uncordon n2 --yes --timeout 2m
 check_eventually 30 "the cordon is lifted" / cordons
+
+section "muster node restart-kubelet"
+kubelet_pids() { for name in n1 n2 n3; do node exec "$name" pgrep -x kubelet; done; }
+BEFORE=$(kubelet_pids)
+muster node restart-kubelet n1 n2 --timeout 3m
+check "only those kubelets were restarted" "$(paste <(echo "$BEFORE") <(kubelet_pids) | awk '{ printf "%d", $1 != $2 }')" 110
+check "no node was cordoned" "$(cordons)" /
 
 section "muster node reboot, of a machine that somebody else has cordoned"
 kubectl cordon n3

@@ -141,10 +141,14 @@ impl<'a> Renderer<'a> {
     fn statuses(&self, wire: &mut Wire, operation: &Operation) {
         let status = |node: &Node| Some((node.label(), self.state.target_status(operation, node)?));
         // Explaining why a node has not begun may count its whole pool.
-        let has_begun = |node: &&Node| node.jobs.iter().any(|job| job.created_ms >= operation.created_ms);
+        let has_begun = |node: &&Node| {
+            let is_own = |kind| node.jobs.iter().any(|job| job.kind == kind && job.created_ms >= operation.created_ms);
+            operation.kind.job().is_none_or(is_own)
+        };
         let (begun, queued): (Vec<&Node>, Vec<&Node>) = self.state.pending_nodes(operation).partition(has_begun);
-        let listed = if operation.kind == Kind::Install { usize::MAX } else { LISTED_WAITS_MAX };
-        for (name, (text, has_failed)) in begun.into_iter().chain(queued.into_iter().take(listed)).filter_map(status) {
+        for (name, (text, has_failed)) in
+            begun.into_iter().chain(queued.into_iter().take(LISTED_WAITS_MAX)).filter_map(status)
+        {
             if has_failed && wire.stopped.is_empty() {
                 wire.stopped = format!("{name}: {text}");
                 wire.next =

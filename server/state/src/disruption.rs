@@ -52,7 +52,7 @@ pub enum Rule {
     Pause,
     /// A maintenance window is open.
     Window,
-    /// Fewer than `maxUnavailable` workers of the node's pool are in maintenance.
+    /// The worker is already in maintenance, or fewer than `maxUnavailable` workers of its pool are.
     Concurrency,
     /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
     /// to be. For a control plane: no other control plane is in a maintenance cycle.
@@ -243,7 +243,7 @@ impl State {
                 .then(|| Blocker::Waiting(msg::window_closed())),
             Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?, now_ms),
             Rule::Exclusion | Rule::Quorum | Rule::Drains if node.is_some_and(|it| !it.is_control_plane()) => None,
-            Rule::Exclusion => self.busy_control_plane(cluster, node),
+            Rule::Exclusion => self.busy_control_plane(cluster, node, now_ms),
             Rule::Quorum => self.unhealthy_peer(cluster, node?),
             Rule::EtcdMember => self.why_machine_may_be_member(cluster, node?).map(Blocker::Waiting),
             Rule::Drains => self.is_evicting(cluster, now_ms).then(|| Blocker::Waiting(msg::drain_in_progress())),

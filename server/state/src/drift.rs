@@ -170,7 +170,11 @@ impl Node {
         // A failed repair may have restored the files, with its restarts still pending.
         let has_work = self.failed_ca_repair().is_some()
             || (self.drift.settings.is_outdated() && self.preflight.as_ref().is_some_and(lacks_ca));
-        has_work && self.is_control_plane() && self.has_joined() && !self.is_in_maintenance()
+        has_work
+            && self.is_control_plane()
+            && self.has_joined()
+            && !self.is_in_maintenance()
+            && self.maintenance.removal.is_none()
     }
 }
 

@@ -115,9 +115,9 @@ pub(crate) trait Work {
         Err(Refusal::invalid("operation", msg::operation_not_cancellable()))
     }
 
-    /// Repeats the failed steps.
-    fn retry(&self, _: &mut State, _: &Operation, _: Context) -> Result<(), Refusal> {
-        Err(nothing_to_retry())
+    /// Repeats the failed steps. By default, these are the failed jobs and drains of the nodes' maintenance.
+    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        maintenance::operation::retry_failed(state, operation, context)
     }
 }
 

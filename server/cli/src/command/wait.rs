@@ -293,7 +293,9 @@ impl ClusterGoal<'_> {
     /// Returns the cluster's rollout if this goal depends on its outcome.
     fn rollout(self, cluster: &Cluster) -> Option<&Rollout> {
         cluster.maintenance.as_ref()?.rollout.as_ref().filter(|rollout| match self {
-            Self::Version(version) => show::is_upgrade(rollout) && (rollout.ended.is_none() || rollout.to == version),
+            Self::Version(version) => {
+                show::is_upgrade(rollout) && (rollout.ended.is_none() || (rollout.cancelled && rollout.to == version))
+            }
             Self::Ready { .. } | Self::Healthy(_) => self.includes_configuration() && rollout.ended.is_none(),
         })
     }
@@ -344,7 +346,11 @@ async fn follow_rollout(
 ) -> Result<(), Failure> {
     let Some(newest) = operation::newest(&cluster.id, rollout::TYPES, session).await? else { return Ok(()) };
     seen.replace(plain(&format!("the {} {} is running", newest.r#type, newest.id)));
-    operation::follow(&newest.id, session, console).await.map(drop)
+    let Err(failure) = operation::follow(&newest.id, session, console).await else { return Ok(()) };
+    // A newer rollout may have replaced this one, and still reach the goal.
+    let is_replaced =
+        operation::newest(&cluster.id, rollout::TYPES, session).await?.is_some_and(|it| it.id != newest.id);
+    if is_replaced { Ok(()) } else { Err(failure) }
 }
 
 /// Prints the outcome of a successful wait for a cluster.

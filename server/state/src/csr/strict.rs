@@ -156,14 +156,6 @@ impl State {
         seen.map(|seen| seen.hold).unwrap_or_default()
     }
 
-    /// Checks whether any CSR that was made with the token is awaiting delayed approval.
-    #[must_use]
-    pub fn has_held_request(&self, token: &BootstrapToken) -> bool {
-        let node = token.purpose.node().and_then(|node| self.nodes.get(node)).map(|node| &node.requests);
-        let mut seen = node.unwrap_or(&token.requests).iter();
-        seen.any(|seen| seen.token.as_ref() == Some(&token.id) && seen.hold.is_waiting())
-    }
-
     /// Cancels the pending approval of every CSR that was submitted with the bootstrap token
     /// `token`. Called when a user revokes the token. Returns `true` if any CSR was waiting.
     pub(crate) fn end_holds(&mut self, token: &TokenId) -> bool {

@@ -59,7 +59,7 @@ impl PoolUsage {
     pub fn violates(self, rule: Rule, node: Availability) -> bool {
         let is_known_down = node.is_down() && node != Availability::Unknown;
         let others_down = self.down.saturating_sub(u32::from(node.is_down()));
-        (rule == Rule::Concurrency && self.in_maintenance >= self.budget)
+        (rule == Rule::Concurrency && self.in_maintenance >= self.budget && node != Availability::InMaintenance)
             || (rule == Rule::Budget && others_down >= self.budget && !is_known_down)
     }
 }

@@ -37,7 +37,7 @@ impl State {
     }
 
     /// Checks [`Rule::Exclusion`](super::Rule::Exclusion) for `node`.
-    pub(super) fn busy_control_plane(&self, cluster: &Cluster, node: Option<&Node>) -> Option<Blocker> {
+    pub(super) fn busy_control_plane(&self, cluster: &Cluster, node: Option<&Node>, now_ms: u64) -> Option<Blocker> {
         if let Some(job) = self.exclusive_job(&cluster.id) {
             let holder = self.nodes.get(&job.node)?;
             return Some(match holder.attached {
@@ -52,7 +52,7 @@ impl State {
                 return Some(Blocker::Joining(other.label()));
             }
             // A reboot job ends when the agent starts, which may be before the node's etcd does.
-            (other.reconnect_deadline_ms() > Some(self.now_ms)).then(|| Blocker::Busy(other.label(), JobKind::Reboot))
+            (other.reconnect_deadline_ms() > Some(now_ms)).then(|| Blocker::Busy(other.label(), JobKind::Reboot))
         })
     }
 

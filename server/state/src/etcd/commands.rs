@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Reason, Refusal, State,
-    disruption::{Disruption, Override, rules},
+    disruption::{Blocker, Disruption, Override, rules},
     etcd::{check_removal, left_behind},
     message::{Message, ToMessage, msg},
     record::{EtcdRemoval, LockKind, Node},
@@ -109,7 +109,11 @@ impl RemoveEtcdMember {
         let is_owner = |node: &&Node| state.member_of(node).is_some_and(|own| own.member.id == self.member);
         let owner = state.control_planes(&self.cluster).find(is_owner);
         let mut rules = rules(Disruption::ChangeEtcdMembership, &[Override::Now]).filter(|_| watched.is_voter());
-        if let Some(blocker) = rules.find_map(|rule| state.violation(rule, cluster, owner, context.now_ms)) {
+        // A machine that died during its job must not protect its own member.
+        let is_own = |blocker: &Blocker| matches!(blocker, Blocker::Down(name, _) if owner.is_some_and(|it| it.label() == *name));
+        if let Some(blocker) =
+            rules.find_map(|rule| state.violation(rule, cluster, owner, context.now_ms).filter(|it| !is_own(it)))
+        {
             return Err(Refusal::Etcd(blocker.to_message()));
         }
         let reason = Message::user_reason_or(&self.reason, msg::no_reason_given());

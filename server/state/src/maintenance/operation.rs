@@ -68,10 +68,6 @@ impl Work for Rollout {
         let cluster = operation.cluster.clone();
         ControlMaintenance { cluster, action: MaintenanceAction::CancelRollout }.apply(state, context)
     }
-
-    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        retry_failed(state, operation, context)
-    }
 }
 
 pub(crate) struct Drain;
@@ -88,10 +84,6 @@ impl Work for Drain {
 
     fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
         cancel(Purpose::Drain, state, operation, context)
-    }
-
-    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        retry_failed(state, operation, context)
     }
 }
 
@@ -128,10 +120,6 @@ impl Work for Reboot {
     fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
         cancel(Purpose::Reboot, state, operation, context)
     }
-
-    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        retry_failed(state, operation, context)
-    }
 }
 
 pub(crate) struct Uncordon;
@@ -155,16 +143,25 @@ pub(crate) fn command<'a>(action: NodeAction, nodes: impl IntoIterator<Item = &'
     MaintainNodes { nodes, action, drain: DrainOptions::default(), now: false }
 }
 
-/// Uncordons the nodes on which the work has begun. The others keep any cordon that other work has set.
+/// Withdraws the requests, and uncordons the nodes that are drained only for this work. A reboot that has
+/// begun finishes with its health gates, unless it has failed.
 fn cancel(purpose: Purpose, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-    let has_begun = |node: &&Node| node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == purpose);
-    let (begun, others): (Vec<&Node>, Vec<&Node>) = state.pending_nodes(operation).partition(has_begun);
+    let is_stoppable = |node: &Node| {
+        let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.purpose == purpose && !cycle.is_ending());
+        cycle.is_some_and(|cycle| !cycle.is_at_work() || node.maintenance.failure.is_some())
+    };
+    let stays = |node: &Node| purpose != Purpose::Drain && node.maintenance.cycle.as_ref().is_some_and(|it| it.stays);
+    let (released, others): (Vec<&Node>, Vec<&Node>) =
+        state.pending_nodes(operation).partition(|node| is_stoppable(node) && !stays(node));
     let others: Vec<NodeId> = others.into_iter().map(|node| node.id.clone()).collect();
-    command(NodeAction::Uncordon, begun).apply(state, context)?;
+    command(NodeAction::Uncordon, released).apply(state, context)?;
     for id in &others {
-        let Some(own) = state.nodes.get_mut(id).map(|node| &mut node.maintenance) else { continue };
-        own.request.take_if(|request| request.purpose == purpose);
-        own.cycle.iter_mut().for_each(|cycle| cycle.stays &= purpose != Purpose::Drain);
+        let Some(node) = state.nodes.get_mut(id) else { continue };
+        if is_stoppable(node) {
+            node.hold(msg::cancelled(), context.now_ms);
+        }
+        node.maintenance.request.take_if(|request| request.purpose == purpose);
+        node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.stays &= purpose != Purpose::Drain);
         state.refresh_node(id);
     }
     state.record_maintenance_progress(&operation.cluster);

@@ -203,8 +203,8 @@ impl<'a> Planner<'a> {
         let mut due: Vec<(usize, &Task)> =
             self.machines().filter_map(|(at, it)| Some((at, it.task.as_ref()?))).collect();
         let stopped: Vec<_> =
-            due.iter().filter(|(_, it)| it.state == TaskState::Failed).map(|(_, it)| it.pass).collect();
-        due.retain(|(_, task)| !stopped.contains(&task.pass));
+            due.iter().filter(|(_, it)| it.state == TaskState::Failed).map(|(_, it)| it.operation).collect();
+        due.retain(|(_, task)| !stopped.contains(&task.operation));
         due.sort_by_key(|(_, task)| task.deadline_ms);
         for (at, task) in due {
             let is_allowed = task.pass.disruption.is_none_or(|it| self.violation(at, it, &task.overrides).is_none());

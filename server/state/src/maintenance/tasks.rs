@@ -9,7 +9,13 @@ use crate::{State, record::Node};
 impl State {
     /// Returns the most urgent job that `node` needs outside the rollout, and that has no backoff to wait for.
     pub(super) fn task(&self, node: &Node, now_ms: u64) -> Option<Task> {
-        let due = |pass, overrides, deadline_ms| Task { pass, state: TaskState::Due, overrides, deadline_ms };
+        let due = |pass, overrides, deadline_ms| Task {
+            pass,
+            operation: None,
+            state: TaskState::Due,
+            overrides,
+            deadline_ms,
+        };
         let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
         (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
             .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))

@@ -220,6 +220,8 @@ pub enum Progress {
 pub struct Task {
     /// The pass that the job belongs to.
     pub pass: Pass,
+    /// The number of the operation that a failure of the job stops, if there is one.
+    pub operation: Option<u64>,
     /// Whether the job is due.
     pub state: TaskState,
     /// The job's overrides of the disruption policy.
@@ -233,7 +235,7 @@ pub struct Task {
 pub enum TaskState {
     /// The job has not started.
     Due,
-    /// The job has failed, which stops its pass on all machines until a user retries it.
+    /// The job has failed, which stops its operation on all machines until a user retries it.
     Failed,
 }
 

@@ -1,6 +1,8 @@
 //! Operations that run one job on each target, without a drain. The maintenance planner starts the jobs
 //! as the disruption policy allows. A failed job stops the operation until a user retries it.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::JobArgument;
 
 use super::{Kind, Work, nothing_to_retry};
@@ -46,7 +48,7 @@ impl Work for JobWork {
             }
             Some(_) => why_unable(node, kind).unwrap_or_else(|| msg::target_job_running(&kind)),
             None => why_not_ready(node, kind)
-                .or_else(|| Some(state.job_blocker(node, kind, operation.overrides(), state.now_ms)?.to_message()))?,
+                .or_else(|| Some(state.job_blocker(node, kind, target.overrides(), state.now_ms)?.to_message()))?,
         };
         Some((why, false))
     }
@@ -86,12 +88,12 @@ fn why_not_ready(node: &Node, kind: JobKind) -> Option<Message> {
 
 impl Kind {
     /// Returns the job that this kind of operation runs on each target, if it consists of one job.
-    pub(crate) fn job(self) -> Option<JobKind> {
+    pub fn job(self) -> Option<JobKind> {
         self.work().pass()?.job
     }
 }
 
-impl Operation {
+impl Target {
     fn overrides(&self) -> &'static [Override] {
         if self.is_urgent { &[Override::Now] } else { &[Override::Requested] }
     }
@@ -106,7 +108,13 @@ impl State {
                 Some(job) => (job.state == JobState::Failed).then_some(TaskState::Failed)?,
                 None => why_not_ready(node, pass.job?).is_none().then_some(TaskState::Due)?,
             };
-            Some(Task { pass, state, overrides: operation.overrides().to_vec(), deadline_ms: u64::MAX })
+            Some(Task {
+                pass,
+                operation: Some(operation.number),
+                state,
+                overrides: target.overrides().to_vec(),
+                deadline_ms: u64::MAX,
+            })
         })
     }
 
@@ -120,9 +128,10 @@ impl State {
         Ok(())
     }
 
-    /// Makes the operations that the current command has requested start regardless of pauses and budgets.
-    pub(crate) fn expedite_requested_operations(&mut self) {
-        let all = self.operations.values_mut().flatten();
-        all.filter(|it| self.requested.contains(&it.number)).for_each(|operation| operation.is_urgent = true);
+    /// Makes the work that the current command has requested for `nodes` start regardless of pauses and budgets.
+    pub(crate) fn expedite_requested_operations(&mut self, nodes: &BTreeSet<NodeId>) {
+        let requested = self.operations.values_mut().flatten().filter(|it| self.requested.contains(&it.number));
+        let targets = requested.flat_map(|operation| &mut operation.targets).filter(|(id, _)| nodes.contains(*id));
+        targets.for_each(|(_, target)| target.is_urgent = true);
     }
 }

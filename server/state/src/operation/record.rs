@@ -21,9 +21,6 @@ pub struct Operation {
     pub requester: Option<String>,
     /// The nodes. Empty if the operation acts on the whole cluster.
     pub targets: BTreeMap<NodeId, Target>,
-    /// Whether a user has requested it with `--now`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub is_urgent: bool,
     /// When the operation started.
     pub created_ms: u64,
     /// When the operation ended, or 0.
@@ -40,6 +37,9 @@ pub struct Target {
     pub name: String,
     /// When the work was requested for this node. Earlier results do not count.
     pub since_ms: u64,
+    /// Whether a user has requested the work for this node with `--now`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_urgent: bool,
     /// The outcome for this node, or `None` while it is pending.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outcome: Option<Outcome>,

@@ -58,7 +58,6 @@ impl State {
                 cluster,
                 requester: None,
                 targets,
-                is_urgent: false,
                 created_ms,
                 ended_ms: 0,
                 outcome: None,
@@ -66,7 +65,7 @@ impl State {
         }
         for id in nodes {
             let name = self.nodes.get(&id).map(Node::label).unwrap_or_default();
-            all[at].targets.insert(id, Target { name, since_ms: self.now_ms, outcome: None });
+            all[at].targets.insert(id, Target { name, since_ms: self.now_ms, is_urgent: false, outcome: None });
         }
         numbers.insert(all[at].number);
         numbers
@@ -117,7 +116,7 @@ impl State {
                 Some(node) => work.target_outcome(self, cluster, node, target).map(|it| (node.label(), it))?,
                 None => (target.name.clone(), Outcome::Failed(msg::target_gone())),
             };
-            Some((id.clone(), Target { name, since_ms: target.since_ms, outcome: Some(outcome) }))
+            Some((id.clone(), Target { name, outcome: Some(outcome), ..*target }))
         };
         let ended: Vec<(NodeId, Target)> = targets.into_iter().filter_map(end).collect();
         let (outcome, may_end) = (work.outcome(self, cluster), only.is_none() || !ended.is_empty());

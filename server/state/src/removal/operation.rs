@@ -3,7 +3,7 @@
 use crate::{
     Phase, Refusal, State,
     command::{NodeAction, RetryNode},
-    maintenance::operation::{command, retry_failed},
+    maintenance::operation::command,
     message::{Message, msg},
     operation::{Work, nothing_to_retry},
     record::{Cluster, Node, Operation, Outcome, Target},
@@ -20,10 +20,6 @@ impl Work for Removal {
 
     fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
         command(NodeAction::Uncordon, state.pending_nodes(operation)).apply(state, context)
-    }
-
-    fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        retry_failed(state, operation, context)
     }
 }
 

@@ -59,3 +59,16 @@ fn kubelet_restart_waits_during_a_pause_unless_it_is_urgent_and_ends_when_cancel
     fleet.execute(&job);
     assert_eq!((fleet.restarts(), outcome(&fleet.world, Kind::KubeletRestart).as_str()), (vec![], "Cancelled"));
 }
+
+#[test]
+fn urgent_or_failed_kubelet_restart_does_not_affect_other_requests() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(steer(MaintenanceAction::Pause));
+    fleet.world.done(restart(&[4, 5]));
+    fleet.world.done(MaintainNodes { now: true, ..restart(&[5]) });
+    let jobs = fleet.restarts();
+    assert_eq!(jobs.iter().map(|job| &job.node).collect::<Vec<_>>(), [&id(5)]);
+    fleet.end(&jobs[0], failed("no cgroups"));
+    fleet.world.done(MaintainNodes { now: true, ..restart(&[1]) });
+    assert_eq!(fleet.restarts()[0].node, id(1));
+}

@@ -120,3 +120,21 @@ fn reboot_of_a_diskless_worker_continues_on_the_node_that_replaces_it() {
     fleet.run();
     assert_eq!((outcome(&fleet.world, Kind::Reboot).as_str(), fleet.world.state.last_operation), ("Succeeded", 1));
 }
+
+#[test]
+fn cancelled_reboot_keeps_a_users_cordon_and_lets_a_rebooting_node_finish() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.run();
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.begin_cycle(&id(4));
+    fleet.world.done(cancel(&fleet.world, Kind::Reboot));
+    fleet.run();
+    assert_eq!((fleet.step(&id(4)), fleet.jobs(JobKind::Reboot)), (Some(Step::Held), vec![]));
+
+    fleet.world.done(ask(NodeAction::Reboot, &id(2)));
+    let job = fleet.run_to(&id(2), JobKind::Reboot);
+    fleet.world.done(cancel(&fleet.world, Kind::Reboot));
+    fleet.execute(&job);
+    assert_eq!(fleet.step(&id(2)), Some(Step::Returning));
+}

@@ -115,7 +115,10 @@ impl AdvanceMaintenance {
                 enter_stage(state, id, stage);
             }
             MaintenanceMove::EndRun => {
-                require(self.position.is_some() && state.are_control_planes_updated(cluster))?;
+                // A generation's late workers are updated by the next rollout.
+                let is_complete = cluster.rolling_generation().is_some()
+                    || state.nodes_of(id).all(|node| !cluster.needs_of(node).contains(JobKind::UpdateKubelet));
+                require(self.position.is_some() && is_complete && state.are_control_planes_updated(cluster))?;
                 end_run(state, id);
             }
             MaintenanceMove::StartJob { node, kind, argument } => start_job::apply(state, id, &node, kind, argument)?,
@@ -136,7 +139,10 @@ impl AdvanceMaintenance {
             MaintenanceMove::InheritCycle(node) => inherit_cycle(state, id, &node)?,
             MaintenanceMove::Remove { node, step } => state.advance_removal(id, &node, step, context)?,
         }
-        state.record_maintenance_progress(id);
+        // The moves of a batch have one timestamp, and a change of the cluster settles all its operations.
+        if state.cluster(id).is_ok_and(|cluster| cluster.maintenance.moved_ms != context.now_ms) {
+            state.record_maintenance_progress(id);
+        }
         Ok(())
     }
 }
@@ -150,7 +156,7 @@ fn inherit_cycle(state: &mut State, cluster: &ClusterId, id: &NodeId) -> Result<
         cycle.leave(state.now_ms);
     }
     node.maintenance.cycle.get_or_insert(cycle);
-    state.changes.push(Change::Node(id.clone()));
+    state.changes.extend([Change::Node(id.clone()), Change::Cluster(cluster.id.clone())]);
     Ok(())
 }
 

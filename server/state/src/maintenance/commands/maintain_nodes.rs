@@ -110,7 +110,7 @@ impl MaintainNodes {
         }
         self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes));
         if self.now {
-            state.expedite_requested_operations();
+            state.expedite_requested_operations(&self.nodes);
         }
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
         for cluster in clusters {

@@ -4,7 +4,7 @@ use muster_cluster::job::{JobArgument, UndrainedReboot};
 
 use super::require;
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State,
+    Change, ClusterId, NodeId, Reason, Refusal, State,
     disruption::{Override, control_planes::why_unable},
     maintenance::{
         Progress,
@@ -36,7 +36,8 @@ pub(super) fn apply(
     let permit = state.permit(id, kind, overrides)?;
     let is_of_cycle = cluster.cycle_job(node) == Some(kind);
     if let Some(rollout) = state.clusters.get_mut(cluster_id).and_then(|it| it.maintenance.running_mut()) {
-        rollout.key_clearance.take_if(|_| kind == JobKind::UpdateControlPlane);
+        let used = rollout.key_clearance.take_if(|_| kind == JobKind::UpdateControlPlane);
+        state.changes.extend(used.map(|_| Change::Cluster(cluster_id.clone())));
     }
     if kind.removes_node() {
         state.prepare_removal_job(id, kind);
