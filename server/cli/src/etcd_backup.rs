@@ -12,7 +12,7 @@ use muster_proto::admin::v1::{
 use muster_secrets::backup::Encryptor;
 
 use crate::args::{BackupKeyArgs, SnapshotCommand};
-use crate::client::{Session, request_id};
+use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::new_file;
@@ -90,13 +90,9 @@ async fn take(
     session: &Session,
     console: &mut Console,
 ) -> Result<EtcdSnapshot, Failure> {
-    let (spinner, mut taken) = (console.spinner("taking the snapshot"), None);
+    let spinner = console.spinner("taking the snapshot");
     let responses = session.call(async |client| client.clusters().take_etcd_snapshot(request.clone()).await).await?;
-    let mut each = |snapshot: EtcdSnapshot| {
-        taken = Some(snapshot);
-        Ok(ControlFlow::Break(()))
-    };
-    let _over = session.read(responses, &mut each).await?;
+    let taken = first_message(responses).await?;
     spinner.finish_and_clear();
     taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))
 }

@@ -1,7 +1,6 @@
 //! Commands for the backups that the leader writes to a directory or to S3.
 
 use std::fs::File;
-use std::ops::ControlFlow;
 use std::path::Path;
 
 use indicatif::HumanBytes;
@@ -13,20 +12,16 @@ use serde::Serialize;
 
 use super::timestamp;
 use crate::args::{ListBackupsArgs, OpenBackupArgs, S3Args};
-use crate::client::{Session, request_id};
+use crate::client::{Session, first_message, request_id};
 use crate::console::{Console, Document, Table, age, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 
 /// Asks the leader for a backup and waits for the result.
 pub(super) async fn now(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let (request, mut result) = (RunScheduledBackupRequest { request_id: request_id() }, None);
+    let request = RunScheduledBackupRequest { request_id: request_id() };
     let spinner = console.spinner("taking the backup");
     let results = session.call(async |client| client.fleet().run_scheduled_backup(request.clone()).await).await?;
-    let mut each = |backups: ScheduledBackups| {
-        result = Some(backups);
-        Ok(ControlFlow::Break(()))
-    };
-    let _over = session.read(results, &mut each).await?;
+    let result = first_message(results).await?;
     spinner.finish_and_clear();
     match result {
         Some(ScheduledBackups { error, .. }) if !error.is_empty() => Err(Failure::new(Exit::Failed, plain(&error))),

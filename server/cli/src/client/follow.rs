@@ -71,6 +71,14 @@ impl Session {
     }
 }
 
+/// Reads the first message of `stream`, or returns `None` if it ends without one.
+///
+/// # Errors
+/// Fails if the stream breaks.
+pub(crate) async fn first_message<T>(mut stream: Streaming<T>) -> Result<Option<T>, Failure> {
+    stream.message().await.map_err(|status| stream_failure(&status))
+}
+
 /// Converts the status that ended a stream into a [`Failure`].
 pub(super) fn stream_failure(status: &Status) -> Failure {
     // This is a transport error, not a status from the server. The next connection attempt reports

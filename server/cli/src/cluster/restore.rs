@@ -2,7 +2,6 @@
 //! lose, and follows it. The restore runs on the servers, so it continues if this command is
 //! interrupted.
 
-use std::ops::ControlFlow;
 use std::time::Duration;
 
 use clap::Args;
@@ -14,7 +13,7 @@ use muster_proto::admin::v1::{
 use muster_proto::enrolment::v1::Phase;
 use tokio::time::{Instant, sleep};
 
-use crate::client::{Session, request_id};
+use crate::client::{Session, first_message, request_id};
 use crate::command::fingerprint::{Applicant, confirm_fingerprint};
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
@@ -204,12 +203,7 @@ fn may_be_outdated(request: &RestoreClusterRequest, failure: &Failure) -> bool {
 
 async fn call(request: &RestoreClusterRequest, session: &Session) -> Result<RestorePlan, Failure> {
     let responses = session.call(async |client| client.clusters().restore_cluster(request.clone()).await).await?;
-    let mut plan = None;
-    let mut each = |received: RestorePlan| {
-        plan = Some(received);
-        Ok(ControlFlow::Break(()))
-    };
-    let _over = session.read(responses, &mut each).await?;
+    let plan = first_message(responses).await?;
     plan.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call without a restore plan"))
 }
 

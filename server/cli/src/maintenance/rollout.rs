@@ -2,14 +2,13 @@
 //! continues after these commands exit.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 use std::path::Path;
 
 use muster_cluster::{maintenance::upgrade::NamedFile, release::VersionNumbers};
 use muster_proto::admin::v1::{MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease};
 
 use crate::args::{RolloutArgs, UpgradeArgs};
-use crate::client::{Session, request_id};
+use crate::client::{Session, first_message, request_id};
 use crate::cluster::file;
 use crate::command::pin::read_file;
 use crate::console::{Console, plain, plain_lines};
@@ -123,13 +122,9 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
 }
 
 async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<RolloutPlan, Failure> {
-    let (spinner, mut plan) = (console.spinner("inspecting the cluster"), None);
+    let spinner = console.spinner("inspecting the cluster");
     let responses = session.call_slow(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
-    let mut each = |answer: RolloutPlan| {
-        plan = Some(answer);
-        Ok(ControlFlow::Break(()))
-    };
-    let _over = session.read(responses, &mut each).await?;
+    let plan = first_message(responses).await?;
     spinner.finish_and_clear();
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))
 }
