@@ -222,13 +222,7 @@ pub(crate) async fn select_nodes(
     session: &Session,
     cluster: Option<&str>,
 ) -> Result<Vec<Node>, Failure> {
-    let mut nodes: Vec<Node> = Vec::new();
-    for text in &args.nodes {
-        let node = session.node_to_change(text, cluster).await?;
-        if nodes.iter().all(|other| other.id != node.id) {
-            nodes.push(node);
-        }
-    }
+    let mut nodes = session.nodes_to_change(&args.nodes, cluster).await?;
     if args.selector.is_some() {
         let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
         nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;

@@ -27,6 +27,21 @@ impl Session {
             .with_next(format!("muster describe node {id}, then repeat with its id")))
     }
 
+    /// Finds each of `texts` like [`Self::node_to_change`], and returns the nodes without duplicates.
+    ///
+    /// # Errors
+    /// Fails unless each text matches exactly one node.
+    pub(crate) async fn nodes_to_change(&self, texts: &[String], cluster: Option<&str>) -> Result<Vec<Node>, Failure> {
+        let mut nodes: Vec<Node> = Vec::new();
+        for text in texts {
+            let node = self.node_to_change(text, cluster).await?;
+            if nodes.iter().all(|other| other.id != node.id) {
+                nodes.push(node);
+            }
+        }
+        Ok(nodes)
+    }
+
     /// Finds a node by ID, unique ID prefix, name, host name or serial number. Ignores a leading
     /// `node/`.
     ///

@@ -14,7 +14,7 @@ use muster_proto::enrolment::v1::Phase;
 use tokio::time::{Instant, sleep};
 
 use crate::client::{Session, first_message, request_id};
-use crate::command::fingerprint::{Applicant, confirm_fingerprint};
+use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::{etcd_backup, operation, show};
@@ -140,12 +140,7 @@ async fn machines(
             Err(_) => session.node_to_change(text, None).await?,
         };
         if node.phase() == Phase::PendingApproval && !args.dry_run {
-            let mut fields = show::Fields::default();
-            fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
-            show::add_reported_facts(&mut fields, &node);
-            let refuse = format!("muster node deny {}", plain(&node.id));
-            let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
-            confirm_fingerprint(&applicant, None, args.yes, console)?;
+            confirm_node_fingerprint(&node, None, args.yes, console)?;
         }
         machines.push(Machine {
             node: node.id,

@@ -51,10 +51,7 @@ async fn select_nodes(
     session: &Session,
     cluster: Option<&str>,
 ) -> Result<Vec<Node>, Failure> {
-    let mut nodes = Vec::new();
-    for text in &which.nodes {
-        nodes.push(session.node_to_change(text, cluster).await?);
-    }
+    let mut nodes = session.nodes_to_change(&which.nodes, cluster).await?;
     if which.nodes.is_empty() {
         // Pool names are unique only within a cluster.
         let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
@@ -67,7 +64,6 @@ async fn select_nodes(
         nodes.retain(|node| node::has_labels(node, which.selector.as_ref()) && is_for(node));
     }
     nodes.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
-    nodes.dedup_by(|one, other| one.id == other.id);
     if nodes.is_empty() {
         return Err(Failure::new(Exit::Conflict, "the operation applies to none of the selected nodes")
             .with_next("muster get nodes"));

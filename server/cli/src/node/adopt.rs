@@ -70,13 +70,7 @@ async fn select(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Vec<Node>, Failure> {
-    let mut nodes: Vec<Node> = Vec::new();
-    for text in &args.nodes {
-        let node = session.node_to_change(text, cluster).await?;
-        if nodes.iter().all(|other| other.id != node.id) {
-            nodes.push(node);
-        }
-    }
+    let mut nodes = session.nodes_to_change(&args.nodes, cluster).await?;
     if args.all {
         let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
         nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;

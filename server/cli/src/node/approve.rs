@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, Nam
 use super::approved;
 use crate::args::ApproveArgs;
 use crate::client::{Session, request_id};
-use crate::command::fingerprint::{Applicant, confirm_fingerprint};
+use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
@@ -28,12 +28,7 @@ pub(crate) async fn run(
     let node = if is_compared { session.node(text, None).await? } else { session.node_to_change(text, None).await? };
     let named = cluster.or(Some(node.cluster.as_str()).filter(|cluster| !cluster.is_empty()));
     let target = target(args, session, named).await?;
-    let mut fields = show::Fields::default();
-    fields.add("Node", node.id.clone()).add("Key fingerprint", node.key_fingerprint.clone());
-    show::add_reported_facts(&mut fields, &node);
-    let refuse = format!("muster node deny {}", plain(&node.id));
-    let applicant = Applicant { kind: "node", fingerprint: &node.key_fingerprint, fields, refuse };
-    confirm_fingerprint(&applicant, args.fingerprint.as_deref(), args.yes, console)?;
+    confirm_node_fingerprint(&node, args.fingerprint.as_deref(), args.yes, console)?;
     if args.force {
         console.confirm("With --force, this machine may replace a working node. Continue?", args.yes)?;
     }

@@ -9,7 +9,7 @@ use muster_proto::enrolment::v1::Phase;
 use super::{NodeAction, changed, confirm_nodes, select_nodes};
 use crate::args::{NodeArgs, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs};
 use crate::client::{Client, Session, request_id};
-use crate::command::fingerprint::{Applicant, confirm_fingerprint};
+use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure, optional};
 use crate::{operation, show};
@@ -74,12 +74,7 @@ pub(super) async fn replace(
             ));
         }
     };
-    let mut fields = show::Fields::default();
-    fields.add("Node", machine.id.clone()).add("Key fingerprint", machine.key_fingerprint.clone());
-    show::add_reported_facts(&mut fields, &machine);
-    let refuse = format!("muster node deny {}", plain(&machine.id));
-    let applicant = Applicant { kind: "node", fingerprint: &machine.key_fingerprint, fields, refuse };
-    confirm_fingerprint(&applicant, args.fingerprint.as_deref(), is_unattended, console)?;
+    confirm_node_fingerprint(&machine, args.fingerprint.as_deref(), is_unattended, console)?;
     let approval = ApproveNodeRequest {
         node: machine.id.clone(),
         key_fingerprint: machine.key_fingerprint.clone(),

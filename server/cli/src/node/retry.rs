@@ -50,13 +50,7 @@ pub(super) async fn run(
 
 /// Returns the named nodes, or else the cluster's failed nodes that match `--pool` and `-l`.
 async fn select_nodes(args: &RetryArgs, session: &Session, cluster: Option<&str>) -> Result<Vec<Node>, Failure> {
-    let mut nodes: Vec<Node> = Vec::new();
-    for text in &args.nodes {
-        let node = session.node_to_change(text, cluster).await?;
-        if nodes.iter().all(|other| other.id != node.id) {
-            nodes.push(node);
-        }
-    }
+    let mut nodes = session.nodes_to_change(&args.nodes, cluster).await?;
     if args.nodes.is_empty() {
         let (cluster, pool) = (session.chosen_cluster(cluster).await?, args.pool.clone().unwrap_or_default());
         if !pool.is_empty() && show::spec(&cluster).pool(&pool).is_none() {
