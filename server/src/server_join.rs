@@ -18,6 +18,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use muster_cli::{
     args::JoinServerArgs,
+    client::address,
     exit::{Exit, Failure},
 };
 use muster_storage::directory::DataDirectory;
@@ -212,22 +213,10 @@ fn check_ports(config: &Config) -> anyhow::Result<()> {
 
 /// Parses a URL or `host[:port]` into `https://host:port`.
 fn parse_url(text: &str) -> Result<Uri, Failure> {
-    let wrong = || {
+    address::parse_with_default_port(text, ENROLMENT_PORT).map_err(|_| {
         let why = format!("invalid server address {text:?}; expected a URL such as https://192.0.2.1:{ENROLMENT_PORT}");
         Failure::new(Exit::Usage, why)
-    };
-    let rest = match text.trim().split_once("://") {
-        Some(("https", rest)) => rest.trim_end_matches('/'),
-        Some(_) => return Err(wrong()),
-        None => text.trim(),
-    };
-    if rest.is_empty() || rest.contains(['/', '?', '#', '@']) {
-        return Err(wrong());
-    }
-    let has_port = rest.rfind(':').is_some_and(|colon| !rest[colon..].contains(']'));
-    let authority = if has_port { rest.to_owned() } else { format!("{rest}:{ENROLMENT_PORT}") };
-    let uri: Uri = format!("https://{authority}/").parse().map_err(|_| wrong())?;
-    if uri.host().is_none_or(str::is_empty) || uri.port_u16().is_none() { Err(wrong()) } else { Ok(uri) }
+    })
 }
 
 fn read_token(path: &Path) -> anyhow::Result<Zeroizing<String>> {

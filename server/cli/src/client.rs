@@ -1,7 +1,7 @@
 //! The admin API client. It connects over mutual TLS, trusts only the fleet's pinned root CA, and
 //! fails over between the servers in the client context.
 
-pub(crate) mod address;
+pub mod address;
 mod connect;
 mod find;
 mod follow;

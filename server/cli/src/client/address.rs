@@ -12,27 +12,34 @@ const USER_PORT: u16 = 9445;
 /// # Errors
 /// Fails if `text` has neither form, or its scheme is not `https`.
 pub(crate) fn parse(text: &str) -> Result<Uri, Failure> {
-    let wrong = |why: &str| {
+    parse_with_default_port(text, USER_PORT).map_err(|why| {
         Failure::new(
             Exit::Invalid,
             format!("invalid server address {text:?}: {why}; use the form https://192.0.2.1:{USER_PORT}"),
         )
-    };
+    })
+}
+
+/// Parses a URL or `host[:port]` into `https://host:port`, with `port` if `text` names none.
+///
+/// # Errors
+/// Returns the problem if `text` has neither form, or its scheme is not `https`.
+pub fn parse_with_default_port(text: &str, port: u16) -> Result<Uri, String> {
     let text = text.trim();
     let rest = match text.split_once("://") {
         Some(("https", rest)) => rest.trim_end_matches('/'),
-        Some((scheme, _)) => return Err(wrong(&format!("{scheme} is not https"))),
+        Some((scheme, _)) => return Err(format!("{scheme} is not https")),
         None => text,
     };
     if rest.is_empty() || rest.contains(['/', '?', '#', '@']) {
-        return Err(wrong("expected only a host and an optional port"));
+        return Err("expected only a host and an optional port".to_owned());
     }
     // Colons inside brackets belong to an IPv6 address, not to the port.
     let has_port = rest.rfind(':').is_some_and(|colon| !rest[colon..].contains(']'));
-    let authority = if has_port { rest.to_owned() } else { format!("{rest}:{USER_PORT}") };
-    let uri: Uri = format!("https://{authority}/").parse().map_err(|_| wrong("not a valid URL"))?;
+    let authority = if has_port { rest.to_owned() } else { format!("{rest}:{port}") };
+    let uri: Uri = format!("https://{authority}/").parse().map_err(|_| "not a valid URL".to_owned())?;
     if uri.host().is_none_or(str::is_empty) || uri.port_u16().is_none() {
-        return Err(wrong("invalid host or port"));
+        return Err("invalid host or port".to_owned());
     }
     Ok(uri)
 }
