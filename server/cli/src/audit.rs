@@ -6,14 +6,13 @@ use std::io::BufReader;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use muster_proto::Timestamp;
 use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
 use muster_secrets::audit::{AuditError, AuditRecord, Verified, verify as verify_export};
 use serde::Serialize;
 
 use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
 use crate::client::Session;
-use crate::console::{Console, Document, Table, format_timestamp, plain};
+use crate::console::{Console, Document, Table, format_timestamp, plain, timestamp};
 use crate::context;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
@@ -117,8 +116,4 @@ pub(super) fn verify(
     let output = VerifiedLog { file: &args.file, fleet: &fleet, records, signed, server: &server };
     console.print_result("AuditExport", &output, &message, &message)?;
     Ok(Exit::Done)
-}
-
-fn timestamp(at_ms: u64) -> Timestamp {
-    Timestamp { seconds: i64::try_from(at_ms / 1000).unwrap_or(i64::MAX), nanos: 0 }
 }

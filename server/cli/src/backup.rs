@@ -18,7 +18,7 @@ use crate::args::{
     VerifyBackupArgs,
 };
 use crate::client::{Session, request_id};
-use crate::console::{Console, Document, format_timestamp, plain};
+use crate::console::{Console, Document, format_timestamp, plain, timestamp};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::new_file;
@@ -306,11 +306,6 @@ async fn open(
     let backup = BackupFile::open(file, &key, ExpectedSigner::Pin(pin));
     let backup = backup.map_err(|error| unreadable_backup(&name, &error))?;
     Ok((name, bytes, backup))
-}
-
-/// Converts Unix milliseconds to a timestamp with a precision of seconds.
-fn timestamp(unix_ms: u64) -> muster_proto::Timestamp {
-    muster_proto::Timestamp { seconds: i64::try_from(unix_ms / 1000).unwrap_or(i64::MAX), nanos: 0 }
 }
 
 fn unreadable_backup(path: &Path, error: &BackupError) -> Failure {

@@ -15,7 +15,7 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-pub(super) use age::{age, age_since, format_timestamp, span};
+pub(super) use age::{age, age_since, format_timestamp, span, timestamp};
 pub(super) use message::{Document, json_line, json_pretty, yaml};
 pub(super) use stderr::{StderrHandle, plain, plain_lines};
 pub(super) use table::{CellColour, Table};

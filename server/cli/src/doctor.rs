@@ -199,11 +199,7 @@ pub(super) async fn run(
 
 /// Formats a truncated list of names, such as `a, b, c and 4 more`.
 fn truncated_list(names: &[String]) -> String {
-    let shown = names.iter().take(SHOWN_MAX).cloned().collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(SHOWN_MAX) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    crate::show::first_names(names.iter().map(String::as_str), SHOWN_MAX)
 }
 
 #[cfg(test)]

@@ -32,6 +32,13 @@ pub(super) use status::{status_exit, status_fields, verdict_text};
 
 use crate::console::Table;
 
+/// Formats the first `max` names and counts the rest, as in `a, b, c and 4 more`.
+pub(crate) fn first_names<'a>(names: impl ExactSizeIterator<Item = &'a str>, max: usize) -> String {
+    let more = names.len().saturating_sub(max);
+    let shown = names.take(max).collect::<Vec<_>>().join(", ");
+    if more == 0 { shown } else { format!("{shown} and {more} more") }
+}
+
 /// The space-separated column names of a table. `-o table` shows the first `narrow` columns, and
 /// `-o wide` shows all.
 pub(crate) struct Columns {

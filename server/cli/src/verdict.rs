@@ -294,9 +294,7 @@ fn pluralize(count: usize, thing: &str) -> String {
 
 /// Formats a truncated list of names, such as `a, b, c and 4 more`.
 fn truncated_list<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
-    let more = names.len().saturating_sub(LISTED_NAMES_MAX);
-    let shown = names.take(LISTED_NAMES_MAX).collect::<Vec<_>>().join(", ");
-    if more == 0 { shown } else { format!("{shown} and {more} more") }
+    crate::show::first_names(names, LISTED_NAMES_MAX)
 }
 
 /// Formats a duration as ` for 2m`, or as an empty string during the first minute. Only whole

@@ -10,10 +10,9 @@ use muster_secrets::backup::Receipt;
 use muster_trust::Pin;
 use serde::Serialize;
 
-use super::timestamp;
 use crate::args::{ListBackupsArgs, OpenBackupArgs, S3Args};
 use crate::client::{Session, first_message, request_id};
-use crate::console::{Console, Document, Table, age, format_timestamp, plain};
+use crate::console::{Console, Document, Table, age, format_timestamp, plain, timestamp};
 use crate::exit::{Exit, Failure};
 
 /// Asks the leader for a backup and waits for the result.

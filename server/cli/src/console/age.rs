@@ -36,6 +36,11 @@ pub(crate) fn age_since(unix_s: i64, now: Timestamp) -> String {
     span(now.as_second().saturating_sub(unix_s).try_into().unwrap_or(0))
 }
 
+/// Converts Unix milliseconds to a timestamp with a precision of seconds.
+pub(crate) fn timestamp(unix_ms: u64) -> muster_proto::Timestamp {
+    muster_proto::Timestamp { seconds: i64::try_from(unix_ms / 1000).unwrap_or(i64::MAX), nanos: 0 }
+}
+
 /// Formats a time as RFC 3339 in UTC, with second precision.
 pub(crate) fn format_timestamp(at: Option<&muster_proto::Timestamp>) -> String {
     match at.and_then(|at| Timestamp::from_second(at.seconds).ok()) {

@@ -84,9 +84,7 @@ pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
 
 /// Formats the names of `nodes` as `w1, w2`, followed by `and 7 more` if the list is long.
 pub(crate) fn node_names<'a>(nodes: impl ExactSizeIterator<Item = &'a Node>) -> String {
-    let more = nodes.len().saturating_sub(NAMES_SHOWN);
-    let names = nodes.take(NAMES_SHOWN).map(show::label).collect::<Vec<_>>().join(", ");
-    plain(&if more == 0 { names } else { format!("{names} and {more} more") })
+    plain(&show::first_names(nodes.map(show::label), NAMES_SHOWN))
 }
 
 /// Returns a warning if the cluster's API is unavailable while `node` is down.
