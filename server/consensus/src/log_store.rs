@@ -269,7 +269,8 @@ impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
     }
 }
 
-fn unreadable(error: codec::Error) -> muster_storage::Error {
+/// Returns the error for a log entry that cannot be decoded.
+pub(crate) fn unreadable(error: impl std::fmt::Display) -> muster_storage::Error {
     muster_storage::Error::damaged(
         "the log",
         format!("{error} (if another revision of Muster wrote it, the log is intact: run that revision)"),

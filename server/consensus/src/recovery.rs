@@ -20,7 +20,7 @@ use tokio::sync::{oneshot, watch};
 use super::clock::Clock;
 use super::codec;
 use super::error::OpenError;
-use super::log_store::LogStore;
+use super::log_store::{LogStore, unreadable};
 use super::machine::Machine;
 use super::options::Options;
 use super::proposal::ProposalId;
@@ -64,7 +64,7 @@ impl<M: Machine> StoppedServer<M> {
         let shared = machine.shared();
         let next = shared.read().last_applied.map_or(0, |id| id.index + 1);
         // Apply the entries after the snapshot, as at every start.
-        let entries = log.get_log_reader().await.try_get_log_entries(next..).await.map_err(unusable)?;
+        let entries = log.get_log_reader().await.try_get_log_entries(next..).await.map_err(unreadable)?;
         machine.apply_entries(entries).await;
         Ok(Self { id, directory, thread, store, vote, last, shared, clock })
     }
@@ -134,14 +134,6 @@ impl<M: Machine> StoppedServer<M> {
         })
         .await;
     }
-}
-
-fn unusable(error: std::io::Error) -> OpenError {
-    muster_storage::Error::damaged(
-        "the log",
-        format!("{error} (if another revision of Muster wrote it, the log is intact: run that revision)"),
-    )
-    .into()
 }
 
 #[cfg(test)]

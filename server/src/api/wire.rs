@@ -3,3 +3,8 @@
 
 pub mod event;
 pub mod time;
+
+/// Converts a count to its protobuf type, saturating at `u32::MAX`.
+pub(crate) fn count(total: usize) -> u32 {
+    u32::try_from(total).unwrap_or(u32::MAX)
+}

@@ -16,7 +16,7 @@ use muster_state::{
 };
 
 use super::spec;
-use crate::api::wire::time::timestamp;
+use crate::api::wire::{count, time::timestamp};
 use crate::store::StateStore;
 use crate::{certificate_renewal, etcd_backup, maintenance};
 use crate::{context::OperationError, maintenance::cluster_version};
@@ -169,10 +169,6 @@ fn desired_count(state: &State, cluster: &Cluster, role: Role) -> u32 {
         wanted.max(count(pool.nodes.len()))
     };
     cluster.spec.pools.iter().filter(|pool| pool.role == role).map(of_pool).fold(0, u32::saturating_add)
-}
-
-fn count(total: usize) -> u32 {
-    u32::try_from(total).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -136,10 +136,7 @@ pub(crate) async fn or_fail<T: Send + 'static>(
 /// Resolves `name` to a cluster id. Fails if this server is not a voter.
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
     server.keys().map_err(|error| operation_status(error.into()))?;
-    server
-        .store
-        .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
-        .map_err(operation_status)
+    crate::maintenance::api::cluster(server, name)
 }
 
 fn render_snapshot(server: &Server, snapshot: &Snapshot) -> EtcdSnapshot {

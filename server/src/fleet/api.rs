@@ -23,7 +23,10 @@ use crate::{
     users::api::wire_role,
 };
 use crate::{
-    api::{status::read_status, wire::time::timestamp},
+    api::{
+        status::read_status,
+        wire::{count, time::timestamp},
+    },
     context::Server,
     releases::{Release, ReleaseFile},
     servers::wire::{self as wire, ServerSelection},
@@ -153,8 +156,4 @@ fn certificates(state: &State, scope: &UserScope) -> Vec<CertificateExpiry> {
     let clusters =
         clusters.map(|(cluster, ca)| expiry(format!("{}/{}", cluster.spec.name, ca.name), Some(ca.not_after_ms)));
     root.chain(intermediates).chain(clusters).collect()
-}
-
-fn count(total: usize) -> u32 {
-    u32::try_from(total).unwrap_or(u32::MAX)
 }

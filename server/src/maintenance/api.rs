@@ -99,7 +99,8 @@ fn unknown_action() -> Status {
     operation_status(OperationError::invalid("action", "is not known to this server"))
 }
 
-fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
+/// Resolves `name` to the ID of an existing cluster.
+pub(crate) fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
     server
         .store
         .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
