@@ -164,10 +164,7 @@ impl IssueCertificate {
         if !node.has_verified_key() {
             return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
-        if node.placement().is_none() {
-            let problem = msg::node_not_approved();
-            return Err(Refusal::WrongPhase { phase: node.phase, problem });
-        }
+        node.check_approved()?;
         let Some(node) = state.nodes.get_mut(&self.node) else { return Err(Refusal::not_found("node", self.node)) };
         let slot = if node.identity.key == self.key {
             &mut node.identity.certificate
@@ -279,9 +276,7 @@ impl RenewIdentity {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
-        if node.placement().is_none() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
-        }
+        node.check_approved()?;
         if self.csr.0.len() > limits::CSR_MAX {
             return Err(Refusal::invalid("csr", msg::too_long(&limits::CSR_MAX)));
         }

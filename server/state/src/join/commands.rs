@@ -545,9 +545,7 @@ impl Release {
         let node = state.node(&self.node)?;
         let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
         node.check_unlocked()?;
-        if node.placement().is_none() {
-            return wrong(msg::node_not_approved());
-        }
+        node.check_approved()?;
         if node.identity.key != self.key {
             return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }

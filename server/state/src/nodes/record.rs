@@ -343,6 +343,13 @@ impl Node {
         self.locked.clone().map_or(Ok(()), |reason| Err(crate::Refusal::Locked(reason)))
     }
 
+    /// Fails if the machine is not approved.
+    pub(crate) fn check_approved(&self) -> Result<(), crate::Refusal> {
+        let refusal =
+            || crate::Refusal::WrongPhase { phase: self.phase, problem: crate::message::msg::node_not_approved() };
+        self.placement().map(|_| ()).ok_or_else(refusal)
+    }
+
     /// Returns the node's name, or its ID if it has no name yet.
     pub fn label(&self) -> String {
         self.placement().map_or_else(|| self.id.to_string(), |placement| placement.name.to_string())

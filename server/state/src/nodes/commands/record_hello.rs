@@ -48,9 +48,7 @@ impl RecordHello {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         node.check_unlocked()?;
-        if node.placement().is_none() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
-        }
+        node.check_approved()?;
         if let Some(key) = &self.key {
             cloned_identity::check_hardware(state, &self.node, &self.facts, self.instance)?;
             key_use::confirm_key(state, &self.node, key)?;

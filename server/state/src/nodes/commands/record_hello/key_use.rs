@@ -21,9 +21,7 @@ pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Resul
     if !node.has_verified_key() {
         return Err(Refusal::FactsChanged { what: msg::identity_key() });
     }
-    if node.placement().is_none() {
-        return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() });
-    }
+    node.check_approved()?;
     if node.identity.previous.contains(key) {
         // A newer key has already been used, so this one comes from a clone or from a restored
         // disk.
