@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use muster_cluster::release::Release;
 use muster_proto::admin::v1::{
     Cluster, MaintainNodesRequest, MaintenanceRequest, OperationList, RolloutOptions as WireOptions, RolloutPlan,
-    UpgradeClusterRequest, UpgradeRelease, maintain_nodes_request::Action, rollout_plan::Step,
+    UpgradeClusterRequest, UpgradeRelease, rollout_plan::Step,
 };
 use muster_state::{
     ClusterId, State,
@@ -78,15 +78,7 @@ pub(crate) async fn control(
 
 pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest>) -> RpcResult<OperationList> {
     let (request, body) = read_mutation(server, request)?;
-    let action = match body.action() {
-        Action::Drain => NodeAction::Drain,
-        Action::Reboot => NodeAction::Reboot,
-        Action::Uncordon => NodeAction::Uncordon,
-        Action::Skip => NodeAction::Skip,
-        Action::Retry => NodeAction::Retry,
-        Action::RestartKubelet => NodeAction::RestartKubelet,
-        Action::Unspecified => return Err(unknown_action()),
-    };
+    let action: NodeAction = body.action().as_str_name().parse().map_err(|_| unknown_action())?;
     let find = |text: &String| server.store.read(|state| resolve::node_id(state, "nodes", text));
     let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(operation_status)?;
     let drain = super::wire::parse_drain_options(body.drain).map_err(operation_status)?;

@@ -67,7 +67,7 @@ fn configuration_change_is_rolled_out_to_affected_nodes_and_to_a_worker_that_joi
     assert_eq!(cluster_generation(&fleet)?, before);
 
     machines[0].report_fault(&fleet.servers[0], "Blocks=w2")?;
-    ensure!(apply_ok(&fleet, &file, &["--yes"])?.contains("muster wait cluster/prod --for ready"));
+    ensure!(apply_ok(&fleet, &file, &["--yes"])?.contains("muster operation wait op-"));
     fleet.wait_for_output(&DESCRIBE, &["allows no eviction"])?;
     let waited = fleet.muster(&["wait", "cluster/prod", "--for", "ready", "--timeout", "3s"])?;
     ensure!(waited.code == 7 && waited.stderr.contains("allows no eviction"), "{waited:?}");

@@ -293,9 +293,7 @@ impl ClusterGoal<'_> {
     /// Returns the cluster's rollout if this goal depends on its outcome.
     fn rollout(self, cluster: &Cluster) -> Option<&Rollout> {
         cluster.maintenance.as_ref()?.rollout.as_ref().filter(|rollout| match self {
-            Self::Version(version) => {
-                show::is_upgrade(rollout) && (rollout.ended.is_none() || (rollout.cancelled && rollout.to == version))
-            }
+            Self::Version(version) => show::is_upgrade(rollout) && (rollout.ended.is_none() || rollout.to == version),
             Self::Ready { .. } | Self::Healthy(_) => self.includes_configuration() && rollout.ended.is_none(),
         })
     }
@@ -353,6 +351,12 @@ async fn follow_rollout(
     if is_replaced { Ok(()) } else { Err(failure) }
 }
 
+/// Checks whether an ended upgrade's outcome no longer matters, because all nodes have its version by now.
+fn is_superseded<'a>(upgrade: &Rollout, nodes: impl Iterator<Item = &'a Node>) -> bool {
+    let mut versions = nodes.map(|node| node.preflight.as_ref().map(|it| &it.kubelet_version)).peekable();
+    upgrade.ended.is_some() && versions.peek().is_some() && versions.all(|it| it == Some(&upgrade.to))
+}
+
 /// Prints the outcome of a successful wait for a cluster.
 fn print_reached(cluster: &Cluster, text: &str, is_simulated: bool, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&format!("cluster/{}", show::cluster_name(cluster)));
@@ -404,7 +408,9 @@ async fn cluster(
                 }
                 Update::Removed(..) => {}
                 Update::Synced
-                    if goal.rollout(&cluster).is_some_and(|it| followed.replace(it.began) != Some(it.began)) =>
+                    if goal.rollout(&cluster).is_some_and(|it| {
+                        !is_superseded(it, nodes.values()) && followed.replace(it.began) != Some(it.began)
+                    }) =>
                 {
                     bar.finish_and_clear();
                     Box::pin(follow_rollout(&cluster, session, seen, console)).await?;

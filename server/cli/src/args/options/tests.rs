@@ -42,7 +42,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
     let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, node replace, \
-        node retry, node skip, node uncordon, node unlock, node wipe-disk, lock release, lock list, token create, \
+        node restart-kubelet, node retry, node skip, node uncordon, node unlock, node wipe-disk, lock release, lock list, token create, \
         token list, wait";
     check("--cluster other", true, selecting);
 }
@@ -73,7 +73,7 @@ fn commands_reject_unsupported_output_options() {
     check("--output yaml", false, &format!("{text}, audit export, cluster schema, server join"));
     let tables = "cluster list, cluster snapshot list, cluster snapshot take, cluster snapshot pin, \
         cluster snapshot unpin, events, get, job cancel, job list, job submit, logs, node list, lock list, server list, \
-        token list";
+        operation list, token list";
     check("--output wide", true, tables);
 }
 

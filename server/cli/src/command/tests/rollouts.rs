@@ -196,5 +196,11 @@ async fn waiting_for_a_version_requires_a_successful_upgrade_and_the_running_ver
     let line = "wait cluster/prod --for version=v1.37.0";
     assert_eq!(run(line, world(Outcome::Succeeded, "v1.37.0")).await.outcome, Ok(Exit::Done));
     assert_eq!(run(line, world(Outcome::Failed, "v1.37.0")).await.failure().exit, Exit::Failed);
+    let mut repaired = world(Outcome::Failed, "v1.37.0");
+    repaired
+        .nodes
+        .iter_mut()
+        .for_each(|node| node.preflight.get_or_insert_default().kubelet_version = "v1.37.0".into());
+    assert_eq!(run(line, repaired).await.outcome, Ok(Exit::Done), "no node is left behind any more");
     run_until(line, world(Outcome::Succeeded, "v1.36.2"), |written| written.err().contains("runs v1.36.2")).await;
 }

@@ -36,9 +36,9 @@ pub struct MaintainNodes {
     pub now: bool,
 }
 
-/// A maintenance action that a user can request for a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
-#[strum(serialize_all = "lowercase")]
+/// A maintenance action that a user can request for a node. It is parsed from its name in the admin API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "lowercase", ascii_case_insensitive)]
 pub enum NodeAction {
     /// Cordons the node and evicts its Pods. The node stays cordoned.
     Drain,
@@ -54,7 +54,7 @@ pub enum NodeAction {
     /// Runs the node's failed job or drain again.
     Retry,
     /// Restarts the node's kubelet, without a drain.
-    #[strum(serialize = "restart-kubelet")]
+    #[strum(to_string = "restart-kubelet", serialize = "RestartKubelet")]
     RestartKubelet,
 }
 

@@ -104,7 +104,8 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(MaintenanceAction::Pause));
-    let target = Target { name: "w1".into(), since_ms: 1, is_urgent: true, outcome: Some(Outcome::Failed("gone".into())) };
+    let target =
+        Target { name: "w1".into(), since_ms: 1, is_urgent: true, outcome: Some(Outcome::Failed("gone".into())) };
     world.state.last_operation += 1;
     let all = world.state.operations.get_mut(&"c1".into()).expect("the upgrade");
     let (number, outcome, targets) =
