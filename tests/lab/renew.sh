@@ -92,8 +92,9 @@ for round in 1 2; do
   works "etcd accepts its health check's client" etcd_members
 done
 # Only kubeadm init gives a kubelet a short-lived certificate. Muster issues those of the others, for the controller manager's lifetime.
-check "the first kubelet has renewed its own certificate" \
-  "$(count kubelet-client-2 node exec n1 readlink /var/lib/kubelet/pki/kubelet-client-current.pem)" 1
+FIRST=$(for n in "${NODES[@]}"; do ! node exec "$n" test -e /etc/kubernetes/super-admin.conf || echo "$n"; done)
+check "the kubelet of the node that ran kubeadm init has renewed its own certificate" \
+  "$(count kubelet-client-2 node exec "$FIRST" readlink /var/lib/kubelet/pki/kubelet-client-current.pem)" 1
 
 section "the API server of n3 is down"
 node exec n3 mv /etc/kubernetes/manifests/kube-apiserver.yaml /root/
