@@ -176,7 +176,9 @@ fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
         ended: timestamp(upgrade.ended_ms),
         cancelled: upgrade.cancelled,
         generation: upgrade.last_generation,
-        machines: count(machines, |machine| is_updated(machine) || machine.needs.contains(JobKind::UpdateKubelet)),
+        machines: count(machines, |machine| {
+            machine.result != UpdateResult::None || machine.needs.contains(JobKind::UpdateKubelet)
+        }),
         machines_done: count(machines, is_updated),
     }
 }

@@ -544,3 +544,17 @@ fn disruptive_requests_are_refused_while_a_restore_stops_the_control_planes() {
         assert!(refusal.contains("restored"), "{refusal}");
     }
 }
+
+#[test]
+fn restore_uncordons_a_worker_that_was_only_drained_for_an_update() {
+    use muster_state::maintenance::record::{Cycle, Purpose, Step};
+    let mut world = with_snapshot();
+    for (machine, step) in [(4, Step::Drained), (5, Step::Working)] {
+        world.state.nodes.get_mut(&id(machine)).unwrap().maintenance.cycle = Some(Cycle::new(Purpose::Update, step, 1));
+    }
+    world.done(restore(&[]));
+    let target = record(&world).node.as_str()[..2].parse().unwrap();
+    end_job(&mut world, target, JobKind::PrepareRestore, driver::done(None));
+    let steps = [4, 5].map(|machine| world.node(&id(machine)).maintenance.cycle.as_ref().map(|cycle| cycle.step));
+    assert_eq!(steps, [Some(Step::Uncordoning), Some(Step::Held)], "a node that may be partly updated stays cordoned");
+}

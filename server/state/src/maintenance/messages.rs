@@ -28,6 +28,7 @@ messages! {
         "a control plane cannot be skipped: repair it, or remove it with `muster node remove`";
     maintenance_job_running() = "its job is running and cannot be interrupted";
     node_being_upgraded() = "it is being upgraded: use `muster node skip` to exclude a worker";
+    other_request_queued(purpose) = "its {purpose} has not begun yet: wait for it, or cancel it with `muster operation cancel`";
     node_not_joined() = "it has not joined";
     agent_too_old_to_reboot() = "its agent is too old: install a newer one";
     diskless_control_plane() = "it is a diskless control plane and would lose its etcd member";

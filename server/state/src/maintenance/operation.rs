@@ -138,21 +138,32 @@ fn is_queued(node: &Node, purpose: Purpose) -> bool {
 }
 
 /// Returns the command that applies `action` to `nodes` with the default options.
-pub(crate) fn command<'a>(action: NodeAction, nodes: impl IntoIterator<Item = &'a Node>) -> MaintainNodes {
+fn command<'a>(action: NodeAction, nodes: impl IntoIterator<Item = &'a Node>) -> MaintainNodes {
     let nodes = nodes.into_iter().map(|node| node.id.clone()).collect();
     MaintainNodes { nodes, action, drain: DrainOptions::default(), now: false }
 }
 
 /// Withdraws the requests, and uncordons the nodes that are drained only for this work. A reboot that has
 /// begun finishes with its health gates, unless it has failed.
-fn cancel(purpose: Purpose, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+pub(crate) fn cancel(
+    purpose: Purpose,
+    state: &mut State,
+    operation: &Operation,
+    context: Context,
+) -> Result<(), Refusal> {
     let is_stoppable = |node: &Node| {
         let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.purpose == purpose && !cycle.is_ending());
-        cycle.is_some_and(|cycle| !cycle.is_at_work() || node.maintenance.failure.is_some())
+        cycle.is_some_and(|cycle| {
+            !cycle.is_at_work() || node.maintenance.failure.is_some() || purpose == Purpose::Remove
+        })
     };
-    let stays = |node: &Node| purpose != Purpose::Drain && node.maintenance.cycle.as_ref().is_some_and(|it| it.stays);
+    let was_drained_before = |node: &Node| {
+        let since_ms = operation.targets.get(&node.id).map_or(0, |target| target.since_ms);
+        let stays = |cycle: &Cycle| if purpose == Purpose::Drain { cycle.began_ms < since_ms } else { cycle.stays };
+        node.maintenance.cycle.as_ref().is_some_and(stays)
+    };
     let (released, others): (Vec<&Node>, Vec<&Node>) =
-        state.pending_nodes(operation).partition(|node| is_stoppable(node) && !stays(node));
+        state.pending_nodes(operation).partition(|node| is_stoppable(node) && !was_drained_before(node));
     let others: Vec<NodeId> = others.into_iter().map(|node| node.id.clone()).collect();
     command(NodeAction::Uncordon, released).apply(state, context)?;
     for id in &others {
@@ -161,10 +172,17 @@ fn cancel(purpose: Purpose, state: &mut State, operation: &Operation, context: C
             node.hold(msg::cancelled(), context.now_ms);
         }
         node.maintenance.request.take_if(|request| request.purpose == purpose);
-        node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.stays &= purpose != Purpose::Drain);
+        node.maintenance
+            .cycle
+            .iter_mut()
+            .for_each(|cycle| cycle.stays &= purpose != Purpose::Drain || !cycle.is_active());
+        if purpose == Purpose::Remove {
+            state.cancel_removal(id);
+        }
         state.refresh_node(id);
     }
     state.record_maintenance_progress(&operation.cluster);
+    state.refresh_cluster(&operation.cluster);
     Ok(())
 }
 

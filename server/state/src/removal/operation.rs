@@ -2,8 +2,8 @@
 
 use crate::{
     Phase, Refusal, State,
-    command::{NodeAction, RetryNode},
-    maintenance::operation::command,
+    command::RetryNode,
+    maintenance::{operation::cancel, record::Purpose},
     message::{Message, msg},
     operation::{Work, nothing_to_retry},
     record::{Cluster, Node, Operation, Outcome, Target},
@@ -19,7 +19,12 @@ impl Work for Removal {
     }
 
     fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        command(NodeAction::Uncordon, state.pending_nodes(operation)).apply(state, context)
+        let is_final = |node: &&Node| node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final);
+        if let Some(node) = state.pending_nodes(operation).find(is_final) {
+            let problem = msg::detail(&node.label(), &msg::removal_is_final());
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        cancel(Purpose::Remove, state, operation, context)
     }
 }
 

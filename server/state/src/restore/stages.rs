@@ -124,6 +124,9 @@ impl State {
         let old: Vec<NodeId> = self.old_control_planes(cluster).map(|node| node.id.clone()).collect();
         for node in self.nodes.values_mut().filter(|it| it.placement().is_some_and(|place| place.cluster == *id)) {
             node.maintenance.request = None;
+            // Nothing has changed on a node that Muster has only drained, so it needs no cordon.
+            let cycle = node.maintenance.cycle.as_mut().filter(|it| !it.stays && !it.is_at_work() && !it.is_ending());
+            cycle.into_iter().filter(|it| it.is_active()).for_each(|it| it.leave(now_ms));
             node.hold(why.clone(), now_ms);
             if old.contains(&node.id) {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);

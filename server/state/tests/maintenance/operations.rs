@@ -138,3 +138,33 @@ fn cancelled_reboot_keeps_a_users_cordon_and_lets_a_rebooting_node_finish() {
     fleet.execute(&job);
     assert_eq!(fleet.step(&id(2)), Some(Step::Returning));
 }
+
+#[test]
+fn cancelled_removal_or_second_drain_keeps_the_cordon_of_an_earlier_drain() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.run();
+    fleet.has_budget = true;
+    let removal = muster_state::command::StartRemoval { nodes: [id(4)].into(), ..Default::default() };
+    let requests: [(Kind, muster_state::Command); 2] =
+        [(Kind::Drain, ask(NodeAction::Drain, &id(4)).into()), (Kind::Removal, removal.into())];
+    for (kind, request) in requests {
+        fleet.world.done(request);
+        fleet.run();
+        assert_eq!(fleet.step(&id(4)), Some(Step::Draining), "{kind}");
+        fleet.world.done(cancel(&fleet.world, kind));
+        fleet.run();
+        assert_eq!((fleet.step(&id(4)), &fleet.world.node(&id(4)).maintenance.removal), (Some(Step::Held), &None));
+    }
+}
+
+#[test]
+fn drain_and_reboot_do_not_displace_each_other_while_they_are_queued() {
+    let mut fleet = Fleet::new();
+    for (machine, first, second) in
+        [(4, NodeAction::Reboot, NodeAction::Drain), (5, NodeAction::Drain, NodeAction::Reboot)]
+    {
+        fleet.world.done(ask(first, &id(machine)));
+        assert!(fleet.world.apply(ask(second, &id(machine))).unwrap_err().to_string().contains("has not begun yet"));
+    }
+}

@@ -153,6 +153,7 @@ impl MaintainNodes {
             ];
             return refusals.into_iter().find_map(|(applies, why)| applies.then_some(why));
         }
+        let is_queued = |purpose| own.request.as_ref().is_some_and(|request| request.purpose == purpose);
         let problem = match self.action {
             NodeAction::Drain | NodeAction::Reboot if cluster.is_restoring() => msg::cluster_is_restored(),
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
@@ -171,6 +172,10 @@ impl MaintainNodes {
                 msg::node_being_upgraded()
             }
             _ if !node.has_joined() && own.cycle.is_none() => msg::node_not_joined(),
+            NodeAction::Drain if is_queued(Purpose::Reboot) => msg::other_request_queued(&Purpose::Reboot),
+            NodeAction::Reboot if is_queued(Purpose::Drain) && self.undrained_reboot(state, &node.id).is_none() => {
+                msg::other_request_queued(&Purpose::Drain)
+            }
             NodeAction::Reboot if !is_known => msg::agent_too_old_to_reboot(),
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
                 msg::diskless_control_plane()
