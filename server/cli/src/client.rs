@@ -1,7 +1,7 @@
 //! The admin API client. It connects over mutual TLS, trusts only the fleet's pinned root CA, and
 //! fails over between the servers in the client context.
 
-pub(crate) mod address;
+pub mod address;
 mod connect;
 mod find;
 mod follow;
@@ -19,7 +19,7 @@ mod tests;
 
 pub(super) use find::{clear_unknown_reason, one_node};
 pub use follow::RetryPolicy;
-pub(crate) use follow::retry_until_reachable;
+pub(crate) use follow::{first_message, retry_until_reachable};
 pub(super) use response_metadata::ResponseMetadata;
 pub use session::{Client, Session, request_id};
 pub use watch::{Update, Watch};

@@ -141,8 +141,7 @@ pub(super) async fn run(
         NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
         NodeCommand::WipeDisk(args) => return Box::pin(wipe_disk::run(&args, session, cluster, console)).await,
         NodeCommand::Adopt(args) => return adopt::run(&args, session, cluster, console).await,
-        command
-        @ (NodeCommand::Drain(_) | NodeCommand::Reboot(_) | NodeCommand::Uncordon(_) | NodeCommand::Skip(_)) => {
+        NodeCommand::Maintain(command) => {
             return Box::pin(node::run(command, session, cluster, console)).await.map(|()| Exit::Done);
         }
         NodeCommand::Deny(args) => (NodeAction::Deny, args),
@@ -223,13 +222,7 @@ pub(crate) async fn select_nodes(
     session: &Session,
     cluster: Option<&str>,
 ) -> Result<Vec<Node>, Failure> {
-    let mut nodes: Vec<Node> = Vec::new();
-    for text in &args.nodes {
-        let node = session.node_to_change(text, cluster).await?;
-        if nodes.iter().all(|other| other.id != node.id) {
-            nodes.push(node);
-        }
-    }
+    let mut nodes = session.nodes_to_change(&args.nodes, cluster).await?;
     if args.selector.is_some() {
         let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
         nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;

@@ -5,9 +5,7 @@ mod event;
 mod fields;
 mod status;
 
-pub(super) use crate::certificate_renewal::output::{
-    certificate_rows, certificates_until, control_plane_rows, renewal,
-};
+pub(super) use crate::certificate_renewal::output::{certificate_rows, certificates_until, control_plane_rows};
 pub(super) use crate::cluster::output::condition::{
     condition_summary, find_condition, health, is_failing, is_healthy, is_rolling_out, unhealthy,
 };
@@ -33,6 +31,13 @@ pub(super) use fields::Fields;
 pub(super) use status::{status_exit, status_fields, verdict_text};
 
 use crate::console::Table;
+
+/// Formats the first `max` names and counts the rest, as in `a, b, c and 4 more`.
+pub(crate) fn first_names<'a>(names: impl ExactSizeIterator<Item = &'a str>, max: usize) -> String {
+    let more = names.len().saturating_sub(max);
+    let shown = names.take(max).collect::<Vec<_>>().join(", ");
+    if more == 0 { shown } else { format!("{shown} and {more} more") }
+}
 
 /// The space-separated column names of a table. `-o table` shows the first `narrow` columns, and
 /// `-o wide` shows all.

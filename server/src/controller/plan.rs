@@ -4,12 +4,9 @@
 //! Executing a plan twice is harmless, because every command rechecks its preconditions when it is
 //! applied.
 
-mod drift;
-
 use std::collections::BTreeSet;
 
 use crate::{
-    certificate_renewal,
     join::{
         self,
         controller::{init, install, locks, preflight},
@@ -56,8 +53,9 @@ impl PlannedAction {
     /// Returns `None` during a snapshot, and during the backoff after a failed one.
     pub(crate) fn snapshot(view: PlanInput<'_>, cluster: &Cluster, since_ms: u64) -> Option<Self> {
         let (PlanInput { state, now_ms, .. }, snapshots) = (view, &cluster.snapshots);
-        let pause_ms = if snapshots.asked_ms < since_ms { 0 } else { backoff_ms(snapshots.failures) };
-        let is_due = now_ms >= snapshots.asked_ms + pause_ms && state.snapshot_in_progress(cluster, now_ms).is_none();
+        let pause_ms = if snapshots.requested_ms < since_ms { 0 } else { backoff_ms(snapshots.failures) };
+        let is_due =
+            now_ms >= snapshots.requested_ms + pause_ms && state.snapshot_in_progress(cluster, now_ms).is_none();
         let node = state.snapshot_taker(cluster).ok().filter(|_| is_due)?.id.clone();
         Some(Self::Snapshot { cluster: cluster.id.clone(), node })
     }
@@ -98,8 +96,6 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
         planned.extend(init::plan(view, cluster));
         planned.extend(join::controller::plan(view, cluster));
         planned.extend(locks::plan(view, cluster));
-        planned.extend(certificate_renewal::controller::plan(view, cluster));
-        planned.extend(drift::plan(view, cluster));
         planned.extend(maintenance::controller::plan(view, cluster));
         planned.extend(crate::restore::controller::plan(view, cluster));
     }

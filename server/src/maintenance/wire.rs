@@ -11,8 +11,9 @@ use muster_proto::admin::v1::{
 use muster_state::{
     PauseReason, State,
     command::Publication,
+    disruption::{Override, Rule},
     maintenance::{
-        Machine, MaintenancePlan, Wait,
+        Machine, MaintenancePlan, RolloutView, UpdateResult, Wait,
         record::{Purpose, Rollout, StageEntry, Step},
     },
     record::{Cluster, JobKind, Node},
@@ -55,16 +56,16 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
         rollout: record.rollout.as_ref().map(|it| upgrade(it, machines)),
-        cordoned: count(machines, |machine| machine.turn.is_some_and(|(_, step)| step != Step::Verifying)),
+        cordoned: count(machines, |machine| machine.step().is_some_and(|step| step != Step::Verifying)),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
         let (formatter, waits) = (WaitFormatter { state, cluster, maintenance_plan }, &maintenance_plan.plan.waits);
         let problem = (!record.problem.is_empty() && !waits.is_empty()).then(|| record.problem.to_string());
         // Omit control planes that only wait for each other, which is expected.
-        let is_plane_busy = machines.iter().any(|it| it.control_plane && it.is_in_turn());
+        let is_plane_busy = machines.iter().any(|it| it.is_control_plane() && it.is_in_cycle());
         let is_relevant =
-            |wait: &&Wait| !matches!(wait, Wait::Hindered(at) if is_plane_busy && !machines[*at].is_in_turn());
+            |wait: &&Wait| !matches!(wait, Wait::ControlPlanes(at) if is_plane_busy && !machines[*at].is_in_cycle());
         let descriptions =
             waits.iter().filter(is_relevant).take(LISTED_WAITS_MAX).map(|wait| formatter.describe(*wait));
         rendered.waits = problem.into_iter().chain(descriptions).collect();
@@ -166,6 +167,7 @@ fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
         name: entry.stage.to_string(),
         began: timestamp(entry.at_ms),
     };
+    let is_updated = |machine: &Machine| machine.result == UpdateResult::Updated;
     WireUpgrade {
         from: upgrade.from.clone(),
         to: upgrade.to().to_owned(),
@@ -174,8 +176,10 @@ fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
         ended: timestamp(upgrade.ended_ms),
         cancelled: upgrade.cancelled,
         generation: upgrade.last_generation,
-        machines: count(machines, |machine| machine.upgraded || machine.needs.kubelet),
-        machines_done: count(machines, |machine| machine.upgraded),
+        machines: count(machines, |machine| {
+            machine.result != UpdateResult::None || machine.needs.contains(JobKind::UpdateKubelet)
+        }),
+        machines_done: count(machines, is_updated),
     }
 }
 
@@ -204,7 +208,7 @@ impl WaitFormatter<'_> {
             Wait::Uncordon(at) | Wait::Verify(at) | Wait::Removal(at) => self.activity(at),
             Wait::Unable(at) => {
                 let node = maintenance_plan.nodes[at];
-                let may_skip = !node.is_control_plane() && maintenance_plan.view.stage.is_some() && node.has_joined();
+                let may_skip = !node.is_control_plane() && maintenance_plan.view.rollout.is_some() && node.has_joined();
                 let skip = may_skip.then(|| format!("; to skip it, run `muster node skip {}`", node.label()));
                 format!(
                     "waiting for {}: {}{}",
@@ -213,18 +217,19 @@ impl WaitFormatter<'_> {
                     skip.unwrap_or_default()
                 )
             }
-            Wait::Hindered(at) => {
-                let blocker = state.blocker(maintenance_plan.nodes[at], JobKind::UpdateControlPlane, false);
+            Wait::ControlPlanes(at) => {
+                let violation = |rule| state.violation(rule, cluster, Some(maintenance_plan.nodes[at]), state.now_ms);
+                let blocker = [Rule::Exclusion, Rule::Quorum].into_iter().find_map(violation);
                 let why = blocker.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
                 format!("{} waits: {why}", maintenance_plan.nodes[at].label())
             }
-            Wait::Budget(at) => self.budget(at),
-            Wait::First(at) => format!("pool {} waits until its first machine is updated", pool(at)),
+            Wait::Budget(at) | Wait::LeftBehind(at) => self.budget(at),
+            Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
                 None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
             },
-            Wait::Hours => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
+            Wait::Window => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
             Wait::NodeAhead => "the backup that holds this rollout is older than the cluster".to_owned(),
             Wait::KeyCheck(at) => self.through_link(&format!(
@@ -250,14 +255,20 @@ impl WaitFormatter<'_> {
             }
             Wait::Settings => self.through_link("checking the API servers' version, and reconciling cluster settings"),
             Wait::Unhealthy(at) => self.unhealthy(at),
-            Wait::Round => self.through_link("checking which Nodes are unavailable"),
+            Wait::Sync => self.through_link("checking which Nodes are unavailable"),
         }
     }
 
     fn recovery(&self, node: &Node) -> String {
-        let blocker = self.state.blocker(node, JobKind::RepairControlPlane, true).map(|it| it.to_string());
+        let blocker = self.state.job_blocker(
+            node,
+            JobKind::RepairControlPlane,
+            &[Override::Repair, Override::Now],
+            self.state.now_ms,
+        );
+        let blocker = node.why_unable().map(|it| it.to_string()).or_else(|| blocker.map(|it| it.to_string()));
         let quorum =
-            || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.asked.as_ref()?)?.to_string());
+            || Some(self.state.why_etcd_must_run(self.cluster, node, node.maintenance.request.as_ref()?)?.to_string());
         let why = blocker
             .or_else(quorum)
             .unwrap_or_else(|| "a control plane is being repaired, or has just restarted".to_owned());
@@ -277,7 +288,7 @@ impl WaitFormatter<'_> {
                 )
             }
             Some(EtcdVerdict::Fit) | None => {
-                let problem = cluster.survey_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
+                let problem = cluster.inspection_since(cluster.maintenance.moved_ms).and_then(|it| it.etcd_problem());
                 problem.unwrap_or_else(|| self.through_link("querying the etcd members"))
             }
         }
@@ -317,17 +328,18 @@ impl WaitFormatter<'_> {
     /// down for a reason other than maintenance.
     fn budget(&self, pool: usize) -> String {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
-        let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.counts_as_down());
+        let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.availability.is_down());
         let others =
-            down().filter(|(_, machine)| !machine.is_in_turn()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
-                let why = match (node.disconnection(), machine.turn) {
+            down().filter(|(_, machine)| !machine.is_in_cycle()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
+                let why = match (node.disconnection(), machine.cycle) {
+                    _ if machine.result == UpdateResult::LeftBehind => "left behind",
                     (_, Some(_)) => "drained",
                     (Some(_), None) => "disconnected",
                     (None, None) => "not Ready, or cordoned by somebody else",
                 };
                 format!("; {} is {why}", node.label())
             });
-        let (name, budget) = (&self.cluster.spec.pools[pool].name, view.budgets[pool]);
+        let (name, budget) = (&self.cluster.spec.pools[pool].name, view.pools[pool].usage.budget);
         format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
     }
 
@@ -340,8 +352,8 @@ impl WaitFormatter<'_> {
             job.is_some_and(|job| job.kind == JobKind::PrepareUpdate)
                 && !self.maintenance_plan.nodes[at].local_changes().is_empty()
         };
-        let configures = self.maintenance_plan.view.configures;
-        let is_draining = |at: usize| matches!(self.maintenance_plan.view.machines[at].turn, Some((_, Step::Draining)));
+        let configures = self.maintenance_plan.view.rollout.as_ref().is_some_and(RolloutView::publishes);
+        let is_draining = |at: usize| self.maintenance_plan.view.machines[at].step() == Some(Step::Draining);
         match wait {
             Wait::Failed(at) if is_draining(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
@@ -365,6 +377,7 @@ impl WaitFormatter<'_> {
             }
             Wait::PublicationFailed => "correct the cluster file, then: muster cluster apply -f FILE".to_owned(),
             Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: muster cluster apply -f FILE"),
+            Wait::LeftBehind(_) => "muster node uncordon NAME if the node works, or: muster node skip NAME".to_owned(),
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),
         }
@@ -394,9 +407,9 @@ fn current_activity(state: &State, node: &Node) -> String {
     if let Some(why) = state.removal_wait(node) {
         return why.to_string();
     }
-    let Some(turn) = &own.turn else {
+    let Some(cycle) = &own.cycle else {
         return own
-            .asked
+            .request
             .as_ref()
             .map(|requested| match requested.purpose {
                 Purpose::Remove => "its removal has not begun yet".to_owned(),
@@ -404,11 +417,11 @@ fn current_activity(state: &State, node: &Node) -> String {
             })
             .unwrap_or_default();
     };
-    match turn.step {
-        Step::Draining | Step::Verifying if !turn.waits_for.is_empty() => return turn.waits_for.to_string(),
+    match cycle.step {
+        Step::Draining | Step::Verifying if !cycle.waits_for.is_empty() => return cycle.waits_for.to_string(),
         Step::Draining => "it is being drained",
         Step::Working if node.has_left() => "it is being removed",
-        Step::Drained if turn.awaits_probe() => "it is drained, and starts a probe Pod before its update",
+        Step::Drained if cycle.awaits_probe() => "it is drained, and starts a probe Pod before its update",
         Step::Drained | Step::Working => "it is drained, and waits for its job",
         Step::Returning if node.is_control_plane() => {
             "it has rebooted; its static Pods and all etcd members must be healthy"
@@ -424,11 +437,11 @@ fn current_activity(state: &State, node: &Node) -> String {
 /// Renders a node's maintenance status, or returns `None` if it has never had any maintenance.
 pub fn of_node(state: &State, node: &Node) -> Option<NodeMaintenance> {
     let (own, job) = (&node.maintenance, node.maintenance_job());
-    let turn = own.turn.as_ref();
-    let step = match turn.map(|turn| turn.step) {
+    let cycle = own.cycle.as_ref();
+    let step = match cycle.map(|cycle| cycle.step) {
         _ if own.failure.is_some() => WireStep::Failed,
         _ if job.is_some() => WireStep::Working,
-        None | Some(Step::Held) if own.asked.is_some() => WireStep::Queued,
+        None | Some(Step::Held) if own.request.is_some() => WireStep::Queued,
         None => own.last.as_ref().map(|_| WireStep::Idle)?,
         Some(Step::Draining) => WireStep::Draining,
         Some(Step::Drained | Step::Working) => WireStep::Working,
@@ -438,17 +451,17 @@ pub fn of_node(state: &State, node: &Node) -> Option<NodeMaintenance> {
         Some(Step::Held) => WireStep::Drained,
     };
     let last = own.last.as_ref().filter(|_| step == WireStep::Idle);
-    let requested = own.asked.as_ref().map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
-    let rendered = turn.or(last);
+    let requested = own.request.as_ref().map(|requested| requested.purpose).filter(|_| step == WireStep::Queued);
+    let rendered = cycle.or(last);
     Some(NodeMaintenance {
-        // Only an upgrade runs jobs outside a maintenance turn.
-        purpose: requested.or(rendered.map(|turn| turn.purpose)).unwrap_or(Purpose::Update).to_string(),
+        // Only an upgrade runs jobs outside a maintenance cycle.
+        purpose: requested.or(rendered.map(|cycle| cycle.purpose)).unwrap_or(Purpose::Update).to_string(),
         step: step.into(),
         message: current_activity(state, node),
         removal_stage: own.removal.as_ref().map(|removal| removal.stage.to_string()).unwrap_or_default(),
-        began: rendered.and_then(|turn| timestamp(turn.began_ms)),
-        drained: rendered.and_then(|turn| timestamp(turn.drained_ms)),
-        ended: last.and_then(|turn| timestamp(turn.round_ms)),
+        began: rendered.and_then(|cycle| timestamp(cycle.began_ms)),
+        drained: rendered.and_then(|cycle| timestamp(cycle.drained_ms)),
+        ended: last.and_then(|cycle| timestamp(cycle.sync_ms)),
         reconnect_deadline: node.reconnect_deadline_ms().and_then(timestamp),
     })
 }

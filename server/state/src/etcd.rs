@@ -12,6 +12,7 @@ use muster_cluster::condition::ClusterCondition;
 
 use crate::{
     ClusterId, NodeId, Phase, State,
+    disruption::{Blocker, Disruption, Override},
     message::{Message, msg},
     record::{Cluster, ClusterLock, EtcdMember, LockKind, Node, WatchedMember},
 };
@@ -113,22 +114,27 @@ impl State {
         members.iter().find(|watched| !watched.is_unstarted_learner() && is_at(watched, &addresses))
     }
 
-    /// Returns the node's started etcd member, matched by address or name.
-    pub(crate) fn member_of<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
-        let place = node.placement()?;
+    /// Returns the node's member in the last known member list. A member's name decides before its
+    /// address, which a machine only reports and may have taken over from another control plane.
+    pub fn member_of<'a>(&'a self, node: &Node) -> Option<&'a WatchedMember> {
+        let place = node.placement().filter(|_| node.is_control_plane())?;
         let members = &self.clusters.get(&place.cluster)?.etcd.as_ref()?.members;
-        self.former_member(node).or_else(|| members.iter().find(|watched| watched.member.name == place.name.as_str()))
+        let is_unclaimed =
+            |it: &&WatchedMember| self.control_planes(&place.cluster).all(|other| other.label() != it.member.name);
+        let named = members.iter().find(|watched| watched.member.name == place.name.as_str());
+        named.or_else(|| self.former_member(node).filter(is_unclaimed))
     }
 
     /// Returns why the node cannot join etcd now, or `None` if nothing blocks it. Does not check
     /// whether the `etcd-join` lock is free.
     pub fn etcd_join_blocker(&self, cluster: &ClusterId, node: &Node) -> Option<Message> {
-        if let Some(job) = self.exclusive_job(cluster) {
-            let holder = self.nodes.get(&job.node).map(Node::label).unwrap_or_default();
-            return Some(msg::etcd_join_waits_for_job(&holder, &job.id, &job.kind));
-        }
         if let Some((other, why)) = self.control_planes(cluster).find_map(|it| Some((it, it.why_not_back()?))) {
             return Some(msg::etcd_join_waits_for_node(&other.label(), &why));
+        }
+        // Another join holds the lock.
+        let blocker = self.blocker(node, Disruption::ChangeEtcdMembership, &[Override::Join], self.now_ms);
+        if let Some(blocker) = blocker.filter(|it| !matches!(it, Blocker::Joining(_))) {
+            return Some(msg::etcd_join_waits(&blocker));
         }
         let record = self.clusters.get(cluster)?;
         // A node that resumes a step may already be a member.

@@ -83,6 +83,7 @@ pub(crate) mod msg {
         clusters::messages::*,
         configuration::messages::*,
         csr::messages::*,
+        disruption::messages::*,
         enrolment::messages::{identity::*, tokens::*, *},
         etcd::messages::*,
         etcd_backup::messages::*,
@@ -92,6 +93,7 @@ pub(crate) mod msg {
         join::messages::*,
         maintenance::messages::*,
         nodes::messages::*,
+        operation::messages::*,
         removal::messages::*,
         restore::messages::*,
         servers::messages::*,
@@ -110,6 +112,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         common::render,
         configuration::messages::render,
         csr::messages::render,
+        crate::disruption::messages::render,
         data_keys::render,
         enrolment::messages::render,
         etcd::messages::render,
@@ -120,6 +123,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         join::messages::render,
         maintenance::messages::render,
         nodes::messages::render,
+        crate::operation::messages::render,
         crate::removal::messages::render,
         crate::restore::messages::render,
         servers::messages::render,
@@ -256,6 +260,7 @@ macro_rules! data {
 data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
 data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, Role);
 data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
+data!("{}": crate::operation::Kind);
 data!("{:?}": LinkCondition, UserRole);
 
 #[cfg(test)]

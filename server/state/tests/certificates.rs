@@ -113,12 +113,12 @@ fn failed_certificate_renewal_is_retried_with_increasing_delays() {
         end(&mut world, number, outcome);
         assert!(world.state.needs_renewal(world.node(&one), world.now_ms));
         assert_eq!(
-            world.state.renewal(world.node(&one)).unwrap().retry_at_ms,
+            world.state.renewal_failure(world.node(&one)).unwrap().1,
             world.state.now_ms.saturating_add(pause_ms)
         );
     }
     world.done(ask(false));
-    assert_eq!(world.state.renewal(world.node(&one)).unwrap().retry_at_ms, 0);
+    assert_eq!(world.state.renewal_failure(world.node(&one)), None);
 }
 
 #[test]
@@ -153,4 +153,21 @@ fn clock_skew_blocks_certificate_renewal() {
     ahead.preflight.clock_offset_ms = 3_600_000;
     world.done(ahead);
     assert!(matches!(hindrance(&world, &one), Some(Blocker::Unable(_, why)) if why.to_string().contains("clock")));
+}
+
+#[test]
+fn renewal_operation_ends_when_every_control_plane_has_new_certificates() {
+    use crate::operations::{newest, outcome, retry};
+    let (mut world, kind) = (formed(), muster_state::operation::Kind::CertificateRenewal);
+    world.done(ask(false));
+    let number = world.done(renew(&planes()[0]));
+    end(&mut world, number, failed("no space"));
+    world.done(retry(&world, kind));
+    for node in planes() {
+        assert_eq!(outcome(&world, kind), "open");
+        let number = world.done(renew(&node));
+        report_certificates(&mut world, &node, 365, &[]);
+        end(&mut world, number, done(None));
+    }
+    assert_eq!((outcome(&world, kind).as_str(), newest(&world, kind).number), ("Succeeded", 1));
 }

@@ -13,8 +13,8 @@ use muster_cluster::{
 use muster_state::{
     NodeId, NodeProblem, Phase,
     command::{
-        AdoptNode, AdvanceInstall, ApproveNode, Enrol, EvaluatePreflight, GrantLock, JobOutcome, RecordHealth,
-        RecordHello, RemoveNode, Report, RetryNode, UpdateCluster, WipeDisk,
+        AdoptNode, ApproveNode, Enrol, EvaluatePreflight, GrantLock, JobOutcome, RecordHealth, RecordHello, RemoveNode,
+        Report, RetryNode, UpdateCluster, WipeDisk,
     },
     facts::{Facts, Finding, Preflight},
     record::{Job, JobKind, LockKind},
@@ -72,8 +72,11 @@ impl World {
 
     /// Runs the planner for `node`, and returns its open install job.
     fn install_job(&mut self, node: &NodeId) -> Option<Job> {
-        self.done(AdvanceInstall { node: node.clone() });
-        assert!(!self.state.is_install_due(self.node(node), self.now_ms), "the planner would not stop");
+        if let Some(command) = self.state.plan_install(self.node(node), self.now_ms) {
+            self.done(command.clone());
+            assert!(self.apply(command).is_err(), "a repeated proposal is refused");
+        }
+        assert_eq!(self.state.plan_install(self.node(node), self.now_ms), None, "the planner would not stop");
         self.node(node).open_jobs().find(|job| job.kind.is_install()).cloned()
     }
 
@@ -273,4 +276,23 @@ fn open_job_is_replaced_when_its_settings_are_withdrawn() {
     assert!(world.install_target(&node).replace_runtime_config);
     world.set_install(&software(SoftwareSource::Packages));
     assert!(!world.install_target(&node).replace_runtime_config);
+}
+
+#[test]
+fn install_operation_succeeds_after_the_last_job_and_fails_if_its_node_is_forgotten() {
+    use crate::operations::{self, assert_failed, newest, outcome};
+    let (mut world, node) = with_worker(&os());
+    let kind = muster_state::operation::Kind::Install;
+    world.done(add(os_image("debian")));
+    world.end_install(&node, failed("no disk"));
+    assert!(world.state.target_status(newest(&world, kind), world.node(&node)).unwrap().1);
+    world.done(operations::retry(&world, kind));
+    world.end_install(&node, done(None));
+    assert_eq!(outcome(&world, kind), "open", "the machine still runs from memory");
+    world.boot(&node, on_disk(9), "from-disk");
+    assert_eq!(outcome(&world, kind), "Succeeded");
+
+    let other = world.boot_with_new_keys(10, 10, false);
+    world.done(forget(&other));
+    assert_failed(&world, kind, "its record was dropped");
 }

@@ -8,8 +8,8 @@ use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, pa
 
 use super::{
     AuditCommand, BackupCommand, BundleCommand, Cli, ClusterCommand, Command, DescribeArgs, EtcdCommand, Format,
-    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, ServerCommand, SnapshotCommand, StorageCommand, Subject,
-    TokenCommand, UserCommand, definition,
+    GetArgs, JobCommand, Kind, LockCommand, NodeCommand, OperationCommand, ServerCommand, SnapshotCommand,
+    StorageCommand, Subject, TokenCommand, UserCommand, definition,
 };
 
 #[cfg(test)]
@@ -164,7 +164,6 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Describe(args) => client(NAMED).cluster(describes_in_cluster(args, chosen)),
         Command::Dashboard(args) if args.link => client(DOCUMENT),
         Command::Dashboard(_) => accepts(CONNECTED, TEXT),
-        Command::Status => client(NAMED),
         Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
             Subject::Fleet => false,
@@ -175,7 +174,9 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         | Command::Logs(_)
         | Command::Token(TokenCommand::List)
         | Command::Job(JobCommand::List { .. })
+        | Command::Operation(OperationCommand::List)
         | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
+        Command::Status | Command::Operation(_) => client(NAMED),
         Command::Node(command) => for_node(command, chosen),
         Command::Job(JobCommand::Submit { .. }) => client(TABLE).cluster(true),
         Command::Job(JobCommand::Cancel { .. }) => client(TABLE),
@@ -257,13 +258,11 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT).ignoring(REMOVAL_ONLY),
         NodeCommand::Remove(args) if args.forget => in_cluster.ignoring(REMOVAL_ONLY),
         NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
-        NodeCommand::Drain(_) => in_cluster.ignoring(&["skip_drain"]),
+        NodeCommand::Maintain(super::MaintenanceCommand::Drain(_)) => in_cluster.ignoring(&["skip_drain"]),
         NodeCommand::Approve(_)
         | NodeCommand::Deny(_)
         | NodeCommand::Retry(_)
-        | NodeCommand::Reboot(_)
-        | NodeCommand::Uncordon(_)
-        | NodeCommand::Skip(_)
+        | NodeCommand::Maintain(_)
         | NodeCommand::Remove(_)
         | NodeCommand::Replace(_)
         | NodeCommand::Lock(_)

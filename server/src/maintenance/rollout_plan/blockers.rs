@@ -5,16 +5,12 @@ use std::collections::BTreeSet;
 use muster_cluster::{
     claim,
     condition::{ClusterCondition, ConditionStatus},
-    maintenance::upgrade::Survey,
+    maintenance::upgrade::Inspection,
     release::{EtcdVerdict, Release, VersionNumbers},
 };
 use muster_kubeadm::version::NEWEST_MINOR;
 use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
-use muster_state::{
-    Blocker, limits,
-    maintenance::MAINTENANCE_JOB_KINDS,
-    record::{JobKind, Node},
-};
+use muster_state::{Blocker, disruption::Rule, limits, maintenance::MAINTENANCE_JOB_KINDS, record::Node};
 
 use super::{Inputs, configuration, format_names, version_of};
 
@@ -36,8 +32,8 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     if writable.status == ConditionStatus::False && !releases.is_empty() {
         all.push(format!("etcd refuses writes ({}): {}", writable.reason, writable.message));
     }
-    match &inputs.survey {
-        Some(survey) if inputs.changes_control_plane() => all.extend(of_survey(inputs, survey)),
+    match &inputs.inspection {
+        Some(inspection) if inputs.changes_control_plane() => all.extend(of_inspection(inputs, inspection)),
         Some(_) => {}
         None => all.push(NOT_INSPECTED.to_owned()),
     }
@@ -121,7 +117,9 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     }));
     for node in inputs.control_planes().filter(|node| inputs.updates(node).any()) {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
-        let why = match inputs.state.blocker(node, JobKind::UpdateControlPlane, false) {
+        let violation = |rule| inputs.state.violation(rule, inputs.cluster, Some(node), inputs.now_ms);
+        let unable = node.why_unable().map(|why| Blocker::Unable(node.label(), why));
+        let why = match unable.or_else(|| [Rule::Exclusion, Rule::Quorum].into_iter().find_map(violation)) {
             Some(Blocker::Down(name, _))
                 if inputs.control_planes().any(|it| inputs.repairs(it) && it.label() == name) =>
             {
@@ -131,37 +129,36 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
             Some(Blocker::Unable(name, why)) if inputs.control_planes().count() == 1 => {
                 format!("control plane {name} cannot be updated: {why}")
             }
-            Some(Blocker::Unable(..) | Blocker::Busy(..) | Blocker::Joining(_)) | None => continue,
+            Some(_) | None => continue,
         };
         all.extend((!all.contains(&why)).then_some(why));
     }
     all
 }
 
-fn of_survey(inputs: &Inputs<'_>, survey: &Survey) -> Vec<String> {
+fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     let word = |name: &String| claim::word(name);
     let mut all = Vec::new();
-    let foreign = format_names(survey.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
+    let foreign = format_names(inspection.control_planes.iter().filter(|name| !inputs.is_managed_node(name)).map(word));
     all.extend(foreign.map(|names| {
         format!("control planes without Muster's agent: {names}; install the agent, and run `muster node adopt`")
     }));
-    let not_ready = format_names(survey.not_ready.iter().filter(|name| survey.control_planes.contains(name)).map(word));
+    let not_ready =
+        format_names(inspection.not_ready.iter().filter(|name| inspection.control_planes.contains(name)).map(word));
     let not_ready = not_ready.filter(|_| !inputs.request.releases.is_empty());
     all.extend(
         not_ready.map(|names| format!("kubeadm cannot upgrade while a control plane's Node is not Ready: {names}")),
     );
-    let (Some(first), Some(last)) = (inputs.request.releases.first(), inputs.request.releases.last()) else {
+    let Some(last) = inputs.request.releases.last() else {
         return all;
     };
     if let Some(EtcdVerdict::TooOld(why)) = inputs.etcd_verdict(&last.version) {
         all.push(why);
     }
-    all.extend(survey.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
-    for kubelets in &survey.kubelets {
-        // Managed machines with a disk are upgraded through every intermediate version.
-        let is_diskless = |name: &String| inputs.nodes.iter().any(|it| it.upgrades_by_reboot() && it.label() == *name);
-        let stays = kubelets.nodes.iter().any(|name| !inputs.is_managed_node(name) || is_diskless(name));
-        let version = if stays { &last.version } else { &first.version };
+    all.extend(inspection.etcd_problem().filter(|_| !inputs.cluster.spec.has_external_etcd()));
+    // Any worker can fail or be skipped at an intermediate version, so the last version counts.
+    let version = &last.version;
+    for kubelets in &inspection.kubelets {
         let minors = VersionNumbers::of(&kubelets.version).zip(VersionNumbers::of(version));
         if minors.is_some_and(|(own, new)| own.minor.saturating_add(KUBELET_SKEW) < new.minor) {
             let (own, names) =

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, limits,
     message::msg,
+    operation::Kind,
     record::{JobKind, Renewal},
     state::Context,
 };
@@ -24,7 +25,9 @@ pub struct RenewCertificates {
 
 impl RenewCertificates {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        state.cluster(&self.cluster)?;
+        if state.cluster(&self.cluster)?.is_restoring() {
+            return Err(Refusal::invalid("cluster", msg::cluster_is_restored()));
+        }
         let joined = state.control_planes(&self.cluster).filter(|node| node.has_joined());
         let joined: Vec<NodeId> = joined.map(|node| node.id.clone()).collect();
         if joined.is_empty() {
@@ -34,7 +37,7 @@ impl RenewCertificates {
         let forced_until_ms = if self.force { context.now_ms.saturating_add(limits::JOB_START_TIMEOUT_MS) } else { 0 };
         for id in &joined {
             if let Some(renewal) = state.renewal_mut(id) {
-                *renewal = Renewal { requested: true, forced_until_ms, ..Renewal::default() };
+                *renewal = Renewal { requested: true, requested_ms: context.now_ms, forced_until_ms };
             }
             if let Some(node) = state.nodes.get_mut(id).filter(|node| self.force && node.attached.is_none()) {
                 let why = msg::disconnected_during_forced_renewal();
@@ -42,6 +45,7 @@ impl RenewCertificates {
                 state.refresh_node(id);
             }
         }
+        state.request_operation(Kind::CertificateRenewal, &self.cluster, joined.into_iter().collect());
         let how = self.force.then(msg::even_while_down);
         let text = msg::renewal_requested(&how);
         state.event(false, Reason::JobSubmitted, text, Some(self.cluster.clone()), None);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::maintenance;
 use crate::record::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
-use crate::{ClusterId, NodeId, NodeName, TokenId, message::Message};
+use crate::{ClusterId, NodeId, NodeName, TokenId};
 
 /// Whether a cluster and its PKI were created by Muster or imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
@@ -116,7 +116,7 @@ pub struct Cluster {
     /// The cluster's etcd members, once they have been observed.
     pub etcd: Option<EtcdView>,
     /// The rate limiter for events about the cluster's CSRs.
-    pub requests_told: Option<CsrEventCounter>,
+    pub csr_events: Option<CsrEventCounter>,
     /// The API credentials of a cluster that was imported with a kubeconfig.
     pub credentials: Option<Credentials>,
     /// The reason why no new control-plane node can join. Empty if one can. Existing control-plane
@@ -190,13 +190,8 @@ pub struct Renewal {
     /// The time until which the renewal may run while other control-plane nodes are down, in Unix
     /// milliseconds.
     pub forced_until_ms: u64,
-    /// The number of consecutive failures.
-    pub failures: u32,
-    /// The earliest time at which the renewal is retried, in Unix milliseconds. `u64::MAX` means
-    /// that it is retried only at a user's request.
-    pub retry_at_ms: u64,
-    /// The error of the last renewal attempt. Empty if none has failed.
-    pub problem: Message,
+    /// When a user last requested the renewal, in Unix milliseconds. Earlier failures cause no backoff.
+    pub requested_ms: u64,
 }
 
 /// The names of a cluster's removed nodes, and the names that join commands were issued for.

@@ -47,14 +47,14 @@ impl BeginSnapshot {
         }
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
         let input = JobInput::Task(JobArgument::Snapshot(SnapshotJob { id: key.id.clone(), without_quorum }));
-        state.add_job(&taker, JobKind::TakeSnapshot, |job| Job { input, ..job });
+        state.add_job(state.permit(&taker, JobKind::TakeSnapshot, &[])?, |job| Job { input, ..job });
         if let Some(Cluster { snapshots, etcd_data, .. }) = state.clusters.get_mut(&id) {
             etcd_data.revision_before_snapshot = etcd_data.revision;
             if snapshots.pending.replace(key).is_some() {
                 (snapshots.failures, snapshots.problem) =
                     (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
             }
-            snapshots.asked_ms = context.now_ms;
+            snapshots.requested_ms = context.now_ms;
         }
         state.changes.push(Change::Cluster(id));
         Ok(())
@@ -99,7 +99,7 @@ impl RecordSnapshot {
             snapshots.discarded = Some(DiscardedSnapshot { id, revision: content.revision });
             return Ok(());
         }
-        let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.asked_ms);
+        let (number, taken_ms) = (snapshots.kept.last().map_or(1, |last| last.number + 1), snapshots.requested_ms);
         let (node, generation, servers) = (place.name, published.number, [server].into());
         let pins = BTreeSet::new();
         snapshots.kept.push(Snapshot {

@@ -50,7 +50,7 @@ impl State {
         Some(PossibleMember {
             node: node.id.clone(),
             name: node.label(),
-            id: self.listed_member(cluster, node).map(|watched| watched.member.id.clone()).unwrap_or_default(),
+            id: self.member_of(node).map(|watched| watched.member.id.clone()).unwrap_or_default(),
             addresses: addresses(cluster, node).into_iter().take(limits::ETCD_ADDRESSES_MAX).collect(),
             hardware: Facts { uuid, serial, product, macs, ..Facts::default() },
             joined_ms: join.map_or(0, |step| step.created_ms),
@@ -58,7 +58,7 @@ impl State {
     }
 
     /// Returns why the machine of `node` is or may be an etcd member of any cluster, if it may.
-    pub(super) fn etcd_guard(&self, node: &Node) -> Option<Message> {
+    pub(crate) fn etcd_guard(&self, node: &Node) -> Option<Message> {
         self.clusters.values().find_map(|cluster| {
             // An agent that responds at the same time runs on another machine with equal identifiers.
             let is_same_machine = |other: &&Node| {

@@ -16,6 +16,8 @@ messages! {
     stage_kubelets() = "draining the machines and upgrading their kubelets";
     upgrade_completed(from, to, seconds) = "the upgrade from {from} to {to} completed in {seconds} s";
     upgrade_completed_with_skips(done, skipped) = "{done}; skipped machines: {skipped}";
+    node_left_behind() = "the rollout continues without this node, because its pool's maxFailed allows the failure";
+    planned_move_preconditions() = "the preconditions of a planned move";
     reboot_required() = ", which the machine reports as required";
     drain_started(purpose, required) = "cordoning and draining the node: {purpose}{required}";
     upgrade_to(version) = "upgrade to {version}";
@@ -26,6 +28,7 @@ messages! {
         "a control plane cannot be skipped: repair it, or remove it with `muster node remove`";
     maintenance_job_running() = "its job is running and cannot be interrupted";
     node_being_upgraded() = "it is being upgraded: use `muster node skip` to exclude a worker";
+    other_request_queued(purpose) = "its {purpose} has not begun yet: wait for it, or cancel it with `muster operation cancel`";
     node_not_joined() = "it has not joined";
     agent_too_old_to_reboot() = "its agent is too old: install a newer one";
     diskless_control_plane() = "it is a diskless control plane and would lose its etcd member";
@@ -49,7 +52,7 @@ messages! {
         "these Leases in kube-system have not been renewed since a control plane restarted: {leases}";
     leases_unreadable(why) = "the Leases of the controller manager and the scheduler cannot be read: {why}";
     drain_failed(why) = "the drain will be retried: {why}";
-    survey_failed(why) = "checking the cluster failed: {why}";
+    inspection_failed(why) = "checking the cluster failed: {why}";
     key_check_failed(why) = "the check of the encryption keys will be retried: {why}";
     key_change_refused(why) = "its encryption keys were not changed: {why}";
     drained_again_after_restore() = "cordoning and draining the node again, because its cluster was restored";

@@ -13,8 +13,8 @@ use muster_cluster::{
 
 use crate::{
     NodeId, State,
+    disruption::control_planes::why_unable,
     etcd::{addresses, check_removal, quorum},
-    jobs::control_plane_lock::why_unable,
     message::{Message, msg},
     record::{Cluster, JobKind, Node, Removal, WatchedMember},
 };
@@ -33,12 +33,6 @@ pub(super) fn check_agent(node: &Node) -> Result<(), Message> {
     why_unable(node, JobKind::Decommission).map_or(Ok(()), Err)
 }
 
-/// Checks whether the node's kubelet was reporting when its Node was last observed.
-pub(super) fn had_kubelet(node: &Node) -> bool {
-    // The node controller replaces the kubelet's reason, such as `KubeletNotReady`, once it is silent.
-    node.api.iter().flat_map(|seen| &seen.node).any(|it| it.ready || it.message.starts_with("Kubelet"))
-}
-
 /// Describes etcd's voters, healthy voters and quorum, before and after member `id` is removed.
 pub(super) fn arithmetic(members: &[WatchedMember], id: &str) -> Message {
     let count = |without: Option<&str>| {
@@ -50,19 +44,9 @@ pub(super) fn arithmetic(members: &[WatchedMember], id: &str) -> Message {
 }
 
 impl State {
-    /// Returns the node's member in the last known member list. A member's name decides before its
-    /// address, which a machine only reports and may have taken over from another.
-    pub(crate) fn listed_member<'a>(&'a self, cluster: &'a Cluster, node: &Node) -> Option<&'a WatchedMember> {
-        let members = &cluster.etcd.as_ref().filter(|_| node.is_control_plane())?.members;
-        let is_unclaimed =
-            |it: &&WatchedMember| self.control_planes(&cluster.id).all(|other| other.label() != it.member.name);
-        let named = members.iter().find(|watched| watched.member.name == node.label());
-        named.or_else(|| self.former_member(node).filter(is_unclaimed))
-    }
-
     /// Returns the node's etcd member, or `None` if it is known to have none. Fails if etcd does not
     /// answer.
-    pub(super) fn own_member<'a>(
+    pub(crate) fn own_member<'a>(
         &'a self,
         cluster: &'a Cluster,
         node: &Node,
@@ -71,7 +55,7 @@ impl State {
             return Ok(None);
         }
         match cluster.etcd.as_ref().map(|view| (view.is_current(), &view.problem)) {
-            Some((true, _)) => Ok(self.listed_member(cluster, node)),
+            Some((true, _)) => Ok(self.member_of(node)),
             Some((false, Some(problem))) => Err(msg::removal_needs_member_list(&problem.message)),
             Some((false, None)) | None => Err(msg::etcd_not_listed_yet()),
         }
@@ -79,19 +63,8 @@ impl State {
 
     /// Checks that nothing contradicts a user's confirmation that the node's machine is powered off.
     pub(super) fn check_powered_off(&self, cluster: &Cluster, node: &Node) -> Result<(), Message> {
-        let is_current = cluster.etcd.as_ref().is_some_and(|view| view.is_current());
-        // The simulator reports the members and Nodes of all simulated machines as healthy.
-        let member = self.listed_member(cluster, node).filter(|it| is_current && it.healthy && !node.simulated);
-        let sign = if node.attached.is_some() {
-            msg::agent_is_connected()
-        } else if let Some(watched) = member {
-            msg::member_still_answers(&watched.member.id)
-        } else if had_kubelet(node) && cluster.is_connected() {
-            msg::node_still_ready()
-        } else {
-            return Ok(());
-        };
-        Err(msg::machine_is_not_off(&sign))
+        let sign = node.placement().and_then(|place| self.sign_of_life(cluster, &place.name));
+        sign.map_or(Ok(()), |sign| Err(msg::machine_is_not_off(&sign)))
     }
 
     /// Checks that a running node may be drained and stopped now.

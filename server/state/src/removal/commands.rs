@@ -15,9 +15,10 @@ use crate::{
     enrolment::commands::approve_node::may_be_in_etcd,
     etcd::check_removal,
     limits,
-    maintenance::record::{Purpose, Step, Turn},
+    maintenance::record::{Cycle, Purpose, Step},
     message::{Message, msg},
     nodes::commands::remove,
+    operation::Kind,
     record::{Cluster, Node, Removal, RemovalStage, Replacement},
     state::Context,
 };
@@ -143,8 +144,7 @@ impl StartRemoval {
         let Some(view) = cluster.etcd.as_ref().filter(|_| !cluster.spec.has_external_etcd()) else { return Ok(()) };
         let is_leaving = |node: &&Node| plan.members.contains(&node.id) || node.maintenance.removal.is_some();
         let leaving = state.control_planes(&cluster.id).filter(is_leaving);
-        let mut leaving: Vec<_> =
-            leaving.filter_map(|node| Some((node, state.listed_member(cluster, node)?))).collect();
+        let mut leaving: Vec<_> = leaving.filter_map(|node| Some((node, state.member_of(node)?))).collect();
         leaving.sort_by_key(|(node, watched)| (watched.counts_towards_quorum(), node.label()));
         let (mut members, mut stops_one) = (view.members.clone(), false);
         for (node, watched) in leaving {
@@ -232,7 +232,11 @@ impl StartRemoval {
             state.node_event(true, Reason::MaintenanceRequested, msg::removal_requested(&reason), id);
             state.refresh_node(id);
         }
+        state.request_node_operations(Kind::Removal, &plan.members);
         for cluster in &clusters {
+            if let Some(replacement) = &replacement {
+                state.request_operation(Kind::Replacement, cluster, [replacement.node.clone()].into());
+            }
             state.record_maintenance_progress(cluster);
             state.touch_control_planes(cluster);
         }
@@ -259,14 +263,14 @@ impl StartRemoval {
         removal.replacement = replacement.or(removal.replacement.take());
         if self.powered_off.contains(&node.id) {
             (removal.powered_off, removal.stage) = (true, removal.stage.max(RemovalStage::Etcd));
-            (own.asked, own.failure) = (None, None);
-            own.turn = Some(Turn::new(Purpose::Remove, Step::Working, now_ms));
+            (own.request, own.failure) = (None, None);
+            own.cycle = Some(Cycle::new(Purpose::Remove, Step::Working, now_ms));
             // This also frees the control plane lock, if the machine died during a job.
             node.withdraw_jobs(|_| true, msg::node_is_being_removed(), now_ms);
-        } else if let Some(turn) = own.turn.as_mut().filter(|turn| turn.purpose == Purpose::Remove) {
-            (turn.drain, turn.now) = (removal.drain.clone(), removal.now);
+        } else if let Some(cycle) = own.cycle.as_mut().filter(|cycle| cycle.purpose == Purpose::Remove) {
+            (cycle.drain, cycle.now) = (removal.drain.clone(), removal.now);
             if own.failure.take().is_some() {
-                turn.enter(turn.step, now_ms);
+                cycle.enter(cycle.step, now_ms);
             }
         } else {
             node.queue_removal_drain(now_ms);

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{claim, restore::RestoreTarget};
+use muster_cluster::restore::RestoreTarget;
 use serde::{Deserialize, Serialize};
 
-use super::RestoreProgress;
+use super::RestoreAction;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     command::{ApproveNode, RetryNode},
+    disruption::control_planes::why_unable,
     etcd::addresses,
-    jobs::control_plane_lock::why_unable,
     limits,
     message::{Message, msg},
     nodes::commands::remove,
@@ -58,7 +58,9 @@ pub struct RestoreMachine {
 
 impl RestoreCluster {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        *state = self.applied_to(state, context)?;
+        let mut next = self.applied_to(state, context)?;
+        next.request_restore_operation(&self.cluster, state);
+        *state = next;
         Ok(())
     }
 
@@ -230,8 +232,10 @@ impl RestoreCluster {
         }
         let cluster = state.cluster(&self.cluster)?;
         let able = state.control_planes(&cluster.id).filter(|it| why_unable(it, JobKind::PrepareRestore).is_none());
-        let best =
-            able.max_by_key(|it| (has_endpoint(cluster, it), it.label() == snapshot.node.as_str(), it.has_joined()));
+        // A machine that is being installed may have the name of the one that took the snapshot.
+        let best = able.max_by_key(|it| {
+            (has_endpoint(cluster, it), !state.is_installing(it), it.label() == snapshot.node.as_str(), it.has_joined())
+        });
         best.map(|node| node.id.clone()).ok_or_else(|| Refusal::Etcd(msg::no_restore_target()))
     }
 
@@ -271,15 +275,6 @@ impl RestoreCluster {
 fn is_plausible(cluster: &Cluster, snapshot: &Snapshot) -> bool {
     let last = cluster.restore.as_ref().map_or(0, |last| last.target.revision);
     snapshot.content.revision.saturating_sub(last) <= REVISION_CLAIM_MAX
-}
-
-/// Checks whether a pending machine is the agent of `node`. Anyone can claim a node ID, so the machine
-/// must also have one of the node's keys or, because keys rotate after a backup, its address.
-fn is_agent_of(node: &Node, machine: &Node) -> bool {
-    let Some(from) = machine.pending_from().filter(|_| machine.facts.was_node == node.id.as_str()) else {
-        return false;
-    };
-    node.identity.previous.contains(&machine.identity.key) || node.facts.addresses.iter().any(|own| own == from)
 }
 
 /// Checks whether the cluster's endpoint is one of the node's own addresses.
@@ -332,39 +327,37 @@ impl State {
         self.enter_restore_stage(id, RestoreStage::Aborted, msg::cancelled_by_user());
         Ok(())
     }
-
-    /// Returns the evidence that the control plane `name` is running, if there is any.
-    pub fn sign_of_life(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
-        let node = self.node_named(&cluster.id, name);
-        let members = cluster.etcd.iter().filter(|view| view.is_current()).flat_map(|view| &view.members);
-        let version = cluster.health.api_server_versions.get(name.as_str()).filter(|_| cluster.is_connected());
-        let is_same_agent = |it: &&Node| node.is_some_and(|node| is_agent_of(node, it));
-        if node.is_some_and(|node| node.attached.is_some()) {
-            Some(msg::its_agent_is_connected())
-        } else if let Some(machine) = self.nodes.values().find(is_same_agent) {
-            Some(msg::its_agent_awaits_approval(&claim::word(machine.id.as_str())))
-        } else if members.into_iter().any(|it| it.healthy && it.member.name == name.as_str()) {
-            Some(msg::its_etcd_member_responds())
-        } else {
-            version.is_some_and(|version| !version.is_empty()).then(msg::its_api_server_responds)
-        }
-    }
 }
 
-/// Applies the next action of a cluster's restore, if one is due.
+/// Applies an action that the leader has planned for a cluster's restore. It is refused if the restore
+/// or its stage has changed since, or if the action is not safe now.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AdvanceRestore {
     /// The cluster.
     pub cluster: ClusterId,
+    /// The restore's identity, which is also the argument of its jobs.
+    pub target: RestoreTarget,
+    /// The stage for which the action was planned.
+    pub stage: RestoreStage,
+    /// The action.
+    pub action: RestoreAction,
 }
 
 impl AdvanceRestore {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let progress = state.restore_progress(state.cluster(&self.cluster)?, context.now_ms);
-        if let Some(RestoreProgress::Due(action)) = progress {
-            state.apply_restore_action(&self.cluster, action);
+    /// Creates the command for the current stage of the cluster's restore, if there is a restore.
+    pub fn new(cluster: &Cluster, action: RestoreAction) -> Option<Self> {
+        let restore = cluster.restore.as_ref()?;
+        Some(Self { cluster: cluster.id.clone(), target: restore.target.clone(), stage: restore.stage, action })
+    }
+
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        let restore = cluster.restore.as_ref().filter(|it| it.target == self.target && it.stage == self.stage);
+        if !restore.is_some_and(|restore| state.is_safe_restore_action(cluster, restore, &self.action)) {
+            return Err(Refusal::invalid("action", msg::restore_action_not_allowed()));
         }
+        state.apply_restore_action(&self.cluster, self.action);
         Ok(())
     }
 }

@@ -5,6 +5,7 @@ use muster_cluster::{JobArgument, claim, configuration::difference::Component};
 use super::RestoreAction;
 use crate::{
     Change, ClusterId, NodeId, NodeName, PauseReason, Reason, State,
+    disruption::Override,
     maintenance::record::Restored,
     message::{Message, msg},
     record::{
@@ -54,7 +55,9 @@ impl State {
         // The count of earlier failures sets the backoff.
         let failures = self.nodes.get(node).and_then(|node| restore.job(node, kind)).map_or(0, |job| job.failures);
         let input = JobInput::Task(JobArgument::Restore(restore.target));
-        self.add_job(node, kind, |job| Job { input, failures, ..job });
+        if let Ok(permit) = self.permit(node, kind, &[Override::Restore]) {
+            self.add_job(permit, |job| Job { input, failures, ..job });
+        }
     }
 
     /// Asks the target of an abandoned restore to delete its copy of the snapshot.
@@ -120,11 +123,14 @@ impl State {
         let Some(cluster) = self.clusters.get(id) else { return };
         let old: Vec<NodeId> = self.old_control_planes(cluster).map(|node| node.id.clone()).collect();
         for node in self.nodes.values_mut().filter(|it| it.placement().is_some_and(|place| place.cluster == *id)) {
-            node.maintenance.asked = None;
+            node.maintenance.request = None;
+            // Nothing has changed on a node that Muster has only drained, so it needs no cordon.
+            let cycle = node.maintenance.cycle.as_mut().filter(|it| !it.stays && !it.is_at_work() && !it.is_ending());
+            cycle.into_iter().filter(|it| it.is_active()).for_each(|it| it.leave(now_ms));
             node.hold(why.clone(), now_ms);
             if old.contains(&node.id) {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);
-                node.maintenance.turn = None;
+                node.maintenance.cycle = None;
             }
         }
         let joining = old.iter().filter(|node| self.nodes.get(*node).is_some_and(|node| !node.has_joined()));
@@ -133,7 +139,7 @@ impl State {
         if let Some(rollout) = cluster.maintenance.running_mut() {
             (rollout.ended_ms, rollout.cancelled) = (now_ms, true);
         }
-        cluster.maintenance.left_turns.clear();
+        cluster.maintenance.left_cycles.clear();
         cluster.renewals.clear();
         cluster.snapshots.pending = None;
         cluster.etcd.iter_mut().for_each(|view| view.removals.clear());

@@ -11,10 +11,12 @@ use muster_state::{
         StartRemoval,
     },
     etcd::quorum,
+    operation::Kind,
     record::{ApiNode, EtcdMember, LinkCondition, RemovalStage, WatchedMember},
 };
 
 use super::*;
+use crate::operations::{assert_failed, cancel, outcome, retry};
 
 /// A fleet together with the real state of its cluster.
 struct Model {
@@ -94,18 +96,18 @@ impl Model {
         for removal in self.fleet.cluster().etcd.clone().unwrap_or_default().removals {
             self.remove_member(removal.member.trim_start_matches("id-"));
         }
-        let (round, survey) = self.fleet.due();
-        if round {
-            self.fleet.world.done(self.fleet.round());
+        let (sync, inspection) = self.fleet.due();
+        if sync {
+            self.fleet.world.done(self.fleet.sync());
         }
-        if survey {
+        if inspection {
             let status = |(name, runs): (&String, &bool)| EtcdStatus {
                 name: name.clone(),
                 version: if *runs { "3.7.0" } else { "" }.into(),
                 ..EtcdStatus::default()
             };
-            let result = Ok(Survey { etcd: self.voters.iter().map(status).collect(), ..Survey::default() });
-            self.fleet.world.done(RecordSurvey { result, ..self.fleet.survey() });
+            let result = Ok(Inspection { etcd: self.voters.iter().map(status).collect(), ..Inspection::default() });
+            self.fleet.world.done(RecordInspection { result, ..self.fleet.inspection() });
         }
         let gone = self.fleet.cluster().nodes_to_delete.clone();
         for name in &gone {
@@ -192,7 +194,7 @@ fn worker_is_drained_and_reset_before_its_node_is_deleted() {
     model.fleet.world.done(removal(&[4]));
     model.run();
     assert!(model.is_gone(4) && !model.objects.contains(&name) && model.reset == [name]);
-    assert!(model.fleet.cluster().maintenance.left_turns.is_empty());
+    assert!(model.fleet.cluster().maintenance.left_cycles.is_empty());
 }
 
 #[test]
@@ -244,7 +246,7 @@ fn machine_that_shows_a_sign_of_life_cannot_be_confirmed_to_be_off() {
     let mut model = Model::new();
     model.assert_refused(removal_of_dead(3), "its agent is connected");
     model.fleet.disconnect(&id(3));
-    model.assert_refused(removal_of_dead(3), "its etcd member id-cp3 answers");
+    model.assert_refused(removal_of_dead(3), "its etcd member id-cp3 responds");
     model.power_off(&id(3));
     model.observe();
     for (ready, message) in [(true, ""), (false, "KubeletNotReady: cni"), (false, "NodeStatusUnknown: silent")] {
@@ -434,4 +436,40 @@ fn replacement_of_a_running_control_plane_and_a_rollout_exclude_each_other() {
     model.fleet.world.done(replace);
     let refusal = model.fleet.world.apply(upgrade(&[NEW])).unwrap_err().to_string();
     assert!(refusal.contains("cp3 is being replaced"), "{refusal}");
+}
+
+#[test]
+fn removal_succeeds_only_if_it_removed_the_node_itself() {
+    let mut model = Model::new();
+    model.fleet.world.done(removal(&[4]));
+    let job = model.run_until(Some(JobKind::Decommission)).unwrap();
+    model.fleet.end(&job, failed("busy"));
+    assert!(model.fleet.world.apply(cancel(&model.fleet.world, Kind::Removal)).is_err());
+    model.fleet.world.done(retry(&model.fleet.world, Kind::Removal));
+    model.run();
+    assert_eq!(outcome(&model.fleet.world, Kind::Removal), "Succeeded");
+
+    model.fleet.has_budget = true;
+    model.fleet.world.done(removal(&[5]));
+    model.run();
+    model.fleet.world.done(muster_state::command::RemoveNode { node: id(5), reason: String::new(), force: false });
+    assert_failed(&model.fleet.world, Kind::Removal, "its record was dropped");
+}
+
+#[test]
+fn replacement_succeeds_when_its_machine_is_ready_and_fails_if_the_removal_is_cancelled() {
+    let mut model = Model::new();
+    model.power_off(&id(3));
+    model.observe();
+    model.fleet.world.done(StartRemoval { replacement: model.replacement("cp3"), ..removal_of_dead(3) });
+    model.run();
+    assert_eq!([Kind::Removal, Kind::Replacement].map(|it| outcome(&model.fleet.world, it)), ["Succeeded", "open"]);
+    model.fleet.world.settle();
+    assert_eq!(outcome(&model.fleet.world, Kind::Replacement), "Succeeded");
+
+    let mut model = Model::new();
+    model.fleet.world.done(StartRemoval { replacement: model.replacement("cp4"), ..removal(&[3]) });
+    model.fleet.world.done(cancel(&model.fleet.world, Kind::Removal));
+    assert_eq!(outcome(&model.fleet.world, Kind::Removal), "Cancelled");
+    assert_failed(&model.fleet.world, Kind::Replacement, "its record was dropped");
 }

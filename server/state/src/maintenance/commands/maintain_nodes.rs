@@ -8,10 +8,11 @@ use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     maintenance::{
         MAINTENANCE_JOB_KINDS,
-        record::{MaintenanceRequest, Purpose, Step, Turn},
+        record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
-    record::Node,
+    operation::Kind,
+    record::{JobKind, Node},
     state::Context,
 };
 
@@ -35,9 +36,9 @@ pub struct MaintainNodes {
     pub now: bool,
 }
 
-/// A maintenance action that a user can request for a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display)]
-#[strum(serialize_all = "lowercase")]
+/// A maintenance action that a user can request for a node. It is parsed from its name in the admin API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "lowercase", ascii_case_insensitive)]
 pub enum NodeAction {
     /// Cordons the node and evicts its Pods. The node stays cordoned.
     Drain,
@@ -52,6 +53,27 @@ pub enum NodeAction {
     Skip,
     /// Runs the node's failed job or drain again.
     Retry,
+    /// Restarts the node's kubelet, without a drain.
+    #[strum(to_string = "restart-kubelet", serialize = "RestartKubelet")]
+    RestartKubelet,
+}
+
+impl NodeAction {
+    /// Returns the kind of operation that the action starts, if any.
+    fn kind(self) -> Option<Kind> {
+        match self {
+            Self::Drain => Some(Kind::Drain),
+            Self::Reboot => Some(Kind::Reboot),
+            Self::Uncordon => Some(Kind::Uncordon),
+            Self::RestartKubelet => Some(Kind::KubeletRestart),
+            Self::Skip | Self::Retry => None,
+        }
+    }
+
+    /// Returns the job that the action runs on each node, if it is only that job.
+    fn job(self) -> Option<JobKind> {
+        self.kind()?.job()
+    }
 }
 
 impl MaintainNodes {
@@ -69,8 +91,8 @@ impl MaintainNodes {
             let Some(cluster) = node.placement().and_then(|place| state.clusters.get(&place.cluster)) else { continue };
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             if undrained.is_some() {
-                node.maintenance.asked = undrained;
-            } else {
+                node.maintenance.request = undrained;
+            } else if self.action.job().is_none() {
                 self.apply_to_node(
                     node,
                     cluster.maintenance.running().map_or(0, |upgrade| upgrade.number),
@@ -85,6 +107,10 @@ impl MaintainNodes {
                 state.retry_maintenance(id);
             }
             state.refresh_node(id);
+        }
+        self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes));
+        if self.now {
+            state.expedite_requested_operations(&self.nodes);
         }
         let only = self.nodes.first().filter(|_| self.nodes.len() == 1);
         for cluster in clusters {
@@ -106,7 +132,7 @@ impl MaintainNodes {
             now: self.now,
             skips_drain: true,
         };
-        (state.is_api_down(cluster, node) && node.maintenance.turn.as_ref().is_none_or(Turn::yields_to_reboot))
+        (state.is_api_down(cluster, node) && node.maintenance.cycle.as_ref().is_none_or(Cycle::yields_to_reboot))
             .then(request)
     }
 
@@ -116,9 +142,20 @@ impl MaintainNodes {
         };
         let (own, is_upgraded) = (&node.maintenance, cluster.maintenance.running().is_some());
         let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
-        let is_upgrades = |turn: &Turn| turn.purpose == Purpose::Update && !turn.is_ending();
+        let is_upgrades = |cycle: &Cycle| cycle.purpose == Purpose::Update && !cycle.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
+        if let Some(kind) = self.action.job() {
+            let refusals = [
+                (cluster.is_restoring(), msg::cluster_is_restored()),
+                (own.removal.is_some(), msg::removal_excludes_action()),
+                (!node.has_joined(), msg::node_not_joined()),
+                (!node.job_kinds.contains(kind), msg::agent_lacks_job_kind(&kind)),
+            ];
+            return refusals.into_iter().find_map(|(applies, why)| applies.then_some(why));
+        }
+        let is_queued = |purpose| own.request.as_ref().is_some_and(|request| request.purpose == purpose);
         let problem = match self.action {
+            NodeAction::Drain | NodeAction::Reboot if cluster.is_restoring() => msg::cluster_is_restored(),
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
             NodeAction::Retry if own.failure.is_none() => msg::no_failed_maintenance(),
             NodeAction::Retry => return None,
@@ -126,15 +163,19 @@ impl MaintainNodes {
             NodeAction::Drain | NodeAction::Reboot | NodeAction::Skip if own.removal.is_some() => {
                 msg::removal_excludes_action()
             }
-            NodeAction::Skip if own.turn.as_ref().is_some_and(|turn| turn.step == Step::Verifying) => return None,
+            NodeAction::Skip if own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Verifying) => return None,
             NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
             NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),
             NodeAction::Skip | NodeAction::Uncordon if is_at_job => msg::maintenance_job_running(),
             NodeAction::Skip => return None,
-            NodeAction::Uncordon if is_upgraded && own.turn.as_ref().is_some_and(is_upgrades) => {
+            NodeAction::Uncordon if is_upgraded && own.cycle.as_ref().is_some_and(is_upgrades) => {
                 msg::node_being_upgraded()
             }
-            _ if !node.has_joined() && own.turn.is_none() => msg::node_not_joined(),
+            _ if !node.has_joined() && own.cycle.is_none() => msg::node_not_joined(),
+            NodeAction::Drain if is_queued(Purpose::Reboot) => msg::other_request_queued(&Purpose::Reboot),
+            NodeAction::Reboot if is_queued(Purpose::Drain) && self.undrained_reboot(state, &node.id).is_none() => {
+                msg::other_request_queued(&Purpose::Drain)
+            }
             NodeAction::Reboot if !is_known => msg::agent_too_old_to_reboot(),
             NodeAction::Reboot if node.facts.ephemeral_state && node.is_control_plane() => {
                 msg::diskless_control_plane()
@@ -143,7 +184,7 @@ impl MaintainNodes {
                 msg::last_job_failed()
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
-            NodeAction::Drain | NodeAction::Uncordon => return None,
+            NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet => return None,
         };
         Some(problem)
     }
@@ -152,45 +193,47 @@ impl MaintainNodes {
     /// failed because the drain timed out.
     fn repeats_failed_drain(&self, node: &Node) -> bool {
         let own = &node.maintenance;
-        let failed = own.turn.as_ref().filter(|turn| turn.step == Step::Draining && own.failure.is_some());
-        failed.is_some_and(|turn| {
-            matches!((self.action, turn.purpose), (NodeAction::Drain, _) | (NodeAction::Reboot, Purpose::Reboot))
+        let failed = own.cycle.as_ref().filter(|cycle| cycle.step == Step::Draining && own.failure.is_some());
+        failed.is_some_and(|cycle| {
+            matches!((self.action, cycle.purpose), (NodeAction::Drain, _) | (NodeAction::Reboot, Purpose::Reboot))
         })
     }
 
     fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
         let (is_disconnected, is_control_plane) = (node.attached.is_none(), node.is_control_plane());
         let (own, now) = (&mut node.maintenance, self.now);
-        let is_rebooting = |turn: &Turn| turn.purpose == Purpose::Reboot && !turn.is_ending();
+        let is_rebooting = |cycle: &Cycle| cycle.purpose == Purpose::Reboot && !cycle.is_ending();
         if now || matches!(self.action, NodeAction::Uncordon | NodeAction::Skip) {
-            own.turn.iter_mut().filter(|turn| turn.is_ending()).for_each(|turn| turn.skip_verification(now_ms));
+            own.cycle.iter_mut().filter(|cycle| cycle.is_ending()).for_each(|cycle| cycle.skip_verification(now_ms));
         }
         let request =
             |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now, skips_drain: false });
-        match (self.action, &mut own.turn) {
-            (NodeAction::Drain, Some(turn)) if !turn.is_ending() => {
-                (turn.stays, turn.drain) = (true, self.drain.or(&turn.drain));
-                turn.now |= now && turn.purpose == Purpose::Drain;
+        match (self.action, &mut own.cycle) {
+            (NodeAction::Drain, Some(cycle)) if !cycle.is_ending() => {
+                (cycle.stays, cycle.drain) = (true, self.drain.or(&cycle.drain));
+                cycle.now |= now && cycle.purpose == Purpose::Drain;
                 // Drain again: new Pods may have arrived, or other options may have left some.
-                if turn.step == Step::Held {
-                    turn.enter(Step::Draining, now_ms);
+                if cycle.step == Step::Held {
+                    cycle.enter(Step::Draining, now_ms);
+                    cycle.drained_ms = 0;
                 }
             }
-            (NodeAction::Drain, _) => own.asked = request(Purpose::Drain),
-            (NodeAction::Reboot, Some(turn)) if is_rebooting(turn) => {
-                (turn.drain, turn.now) = (self.drain.or(&turn.drain), turn.now || now);
+            (NodeAction::RestartKubelet, _) => {}
+            (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
+            (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
+                (cycle.drain, cycle.now) = (self.drain.or(&cycle.drain), cycle.now || now);
             }
-            (NodeAction::Reboot, _) => own.asked = request(Purpose::Reboot),
-            (NodeAction::Retry, turn) => turn.iter_mut().for_each(|turn| turn.drain = self.drain.or(&turn.drain)),
-            (NodeAction::Uncordon, turn) => {
-                let turn = turn.get_or_insert_with(|| Turn::new(Purpose::Drain, Step::Held, now_ms));
-                let (was_at_work, was_draining) = (turn.is_at_work(), turn.step == Step::Draining);
+            (NodeAction::Reboot, _) => own.request = request(Purpose::Reboot),
+            (NodeAction::Retry, cycle) => cycle.iter_mut().for_each(|cycle| cycle.drain = self.drain.or(&cycle.drain)),
+            (NodeAction::Uncordon, cycle) => {
+                let cycle = cycle.get_or_insert_with(|| Cycle::new(Purpose::Drain, Step::Held, now_ms));
+                let (was_at_work, was_draining) = (cycle.is_at_work(), cycle.step == Step::Draining);
                 // Prevent a reboot that the machine reports as required from starting again
                 // immediately.
-                own.rebooted_ms = if is_rebooting(turn) { now_ms } else { own.rebooted_ms };
-                turn.purpose = if turn.step == Step::Uncordoning { turn.purpose } else { Purpose::Drain };
-                turn.enter(Step::Uncordoning, now_ms);
-                (turn.verifies, own.asked) = (false, None);
+                own.rebooted_ms = if is_rebooting(cycle) { now_ms } else { own.rebooted_ms };
+                cycle.purpose = if cycle.step == Step::Uncordoning { cycle.purpose } else { Purpose::Drain };
+                cycle.enter(Step::Uncordoning, now_ms);
+                (cycle.verifies, own.request) = (false, None);
                 if was_at_work || was_draining {
                     own.failure = None;
                 }
@@ -200,11 +243,11 @@ impl MaintainNodes {
             }
             // Such a node is only in this command to skip its health gates.
             (NodeAction::Skip, _) if upgrade == 0 || is_control_plane => {}
-            (NodeAction::Skip, turn) => {
-                let is_stuck = turn
+            (NodeAction::Skip, cycle) => {
+                let is_stuck = cycle
                     .as_ref()
                     .is_some_and(|it| it.purpose != Purpose::Update && (is_disconnected || it.is_at_work()));
-                own.skipped_in = upgrade;
+                (own.skipped_in, own.tolerated_failure) = (upgrade, None);
                 if is_stuck {
                     node.hold(msg::skipped(), now_ms);
                 }

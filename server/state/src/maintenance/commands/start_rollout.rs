@@ -8,13 +8,13 @@ use crate::{
     limits,
     maintenance::record::{Purpose, Rollout, RolloutOptions, Stage},
     message::{Message, ToMessage, msg},
-    record::{Cluster, JobKind, Node},
+    record::{Cluster, JobKind, Node, Outcome},
     state::Context,
 };
 
 /// How long a cluster inspection stays recent enough to be reused when a rollout starts, in
 /// milliseconds.
-const SURVEY_AGE_MAX_MS: u64 = 120_000;
+const INSPECTION_AGE_MAX_MS: u64 = 120_000;
 
 /// Starts a rollout of the cluster's pending configuration, followed by a Kubernetes upgrade
 /// through `releases`. If that rollout is already running, only updates its options.
@@ -44,8 +44,8 @@ impl StartRollout {
     /// Returns the configuration generations that the rollout applies, in order.
     pub fn generations(&self, state: &State, cluster: &Cluster) -> Vec<u64> {
         // An upgrade rewrites the nodes' files anyway, but not the ConfigMaps.
-        let needs_own_pass = self.releases.is_empty() || !cluster.configuration.config_map_drift.is_empty();
-        state.generations_due(cluster, self.options.overwrite_drift && needs_own_pass)
+        let needs_own_run = self.releases.is_empty() || !cluster.configuration.config_map_drift.is_empty();
+        state.generations_due(cluster, self.options.overwrite_drift && needs_own_run)
     }
 
     /// Checks whether the cluster's running rollout already does what this command asks for.
@@ -87,7 +87,7 @@ impl StartRollout {
         // The result of a job from an earlier rollout must not count for the new one.
         let is_at_work = |node: &&Node| {
             let own = &node.maintenance;
-            let has_update = own.turn.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
+            let has_update = own.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
             node.maintenance_job().is_some_and(|job| !matches!(job.kind, JobKind::Reboot | JobKind::PrepareUpdate))
                 || (has_update && own.failure.is_none())
         };
@@ -108,6 +108,7 @@ impl StartRollout {
     pub(crate) fn start(self, state: &mut State, now_ms: u64) {
         let Ok(cluster) = state.cluster(&self.cluster) else { return };
         if self.is_running(cluster) {
+            state.request_rollout_operation(&self.cluster);
             return self.update_options(state);
         }
         let generations = self.generations(state, cluster);
@@ -132,7 +133,7 @@ impl StartRollout {
             stages: Vec::new(),
             options,
             old_members: Vec::new(),
-            survey_from_ms: now_ms.saturating_sub(SURVEY_AGE_MAX_MS),
+            inspection_from_ms: now_ms.saturating_sub(INSPECTION_AGE_MAX_MS),
             began_ms: now_ms,
             ended_ms: 0,
             cancelled: false,
@@ -143,6 +144,7 @@ impl StartRollout {
             cluster.maintenance.automatic_blocker.clear();
         }
         state.event(false, Reason::RolloutStarted, text, Some(id.clone()), None);
+        state.request_rollout_operation(&id);
         enter_stage(state, &id, Stage::Check);
         state.record_maintenance_progress(&id);
     }
@@ -200,13 +202,14 @@ fn end_running_rollout(state: &mut State, id: &ClusterId) {
     let now_ms = state.now_ms;
     let Some(running) = state.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
     running.ended_ms = now_ms;
-    let text = msg::rollout_replaced(&running.target());
+    let (kind, text) = (running.kind(), msg::rollout_replaced(&running.target()));
+    state.end_operations(id, |operation| operation.kind == kind, &Outcome::Failed(text.clone()));
     for id in state.nodes_of(id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
         let Some(node) = state.nodes.get_mut(&id) else { continue };
         // A failed update was rolled back, so the node must not stay cordoned. If it is not Ready,
         // it still counts against its pool's budget.
-        let turn = node.maintenance.turn.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
-        turn.into_iter().for_each(|turn| turn.leave(now_ms));
+        let cycle = node.maintenance.cycle.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
+        cycle.into_iter().for_each(|cycle| cycle.leave(now_ms));
         node.leave_upgrade(msg::cancelled(), now_ms);
     }
     state.event(false, Reason::RolloutEnded, text, Some(id.clone()), None);

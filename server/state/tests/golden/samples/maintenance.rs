@@ -4,7 +4,7 @@ use muster_cluster::maintenance::{
     drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
     gates::NodeCheck,
     seconds::Seconds,
-    upgrade::{EtcdStatus, NamedFile, Survey},
+    upgrade::{EtcdStatus, Inspection, NamedFile},
 };
 use muster_cluster::release::{
     Release,
@@ -12,8 +12,12 @@ use muster_cluster::release::{
 };
 use muster_state::{
     CommandEnvelope, Reply,
-    command::{AdvanceMaintenance, CheckUpdate, MaintenanceAction, NodeAction, RecordDrain, RecordSurvey},
-    maintenance::record::{MaintenanceRequest, Purpose, Step, Turn},
+    command::{
+        AdvanceMaintenance, CheckUpdate, MaintenanceAction, MaintenanceMove, NodeAction, RecordDrain, RecordInspection,
+    },
+    maintenance::record::{Cycle, MaintenanceRequest, Position, Purpose, Stage, Step},
+    operation::Kind,
+    record::{Operation, Outcome, Target},
 };
 
 use super::plain;
@@ -28,18 +32,17 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let (name, url) = ("kubeadm".into(), "https://files.example/kubeadm".into());
     with_files.releases[0].files.push(NamedFile { name, url, sha256: "a".repeat(64), ..NamedFile::default() });
     let options = DrainOptions { force: Some(true), timeout: Some(Seconds(600)), ..DrainOptions::default() };
-    let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_round: true };
+    let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_sync: true };
     let check = NodeCheck { name: "cp3".into(), daemons: vec![Default::default()], ..NodeCheck::default() };
-    let round = Drain { drain: vec![node], uncordon: vec!["cp2".into()], verify: vec![check], reads_leases: true };
-    let drain =
-        |result| plain(RecordDrain { cluster: "c1".into(), round: round.clone(), started_ms: START_MS, result });
+    let sync = Drain { drain: vec![node], uncordon: vec!["cp2".into()], verify: vec![check], reads_leases: true };
+    let drain = |result| plain(RecordDrain { cluster: "c1".into(), sync: sync.clone(), started_ms: START_MS, result });
     let drained = Drained { nodes: vec![PodsLeft { node: "cp1".into(), ..PodsLeft::default() }], ..Drained::default() };
-    let survey = Survey {
+    let inspection = Inspection {
         etcd: vec![EtcdStatus::default()],
         deprecated: vec![Default::default()],
         webhooks: vec![Default::default()],
         kubelets: vec![Default::default()],
-        ..Survey::default()
+        ..Inspection::default()
     };
     let signing_key = Some(SigningKey { url: "https://packages.example/key".into(), sha256: "a".repeat(64) });
     let check = CheckUpdate {
@@ -50,19 +53,32 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let (address, endpoint) = ([192, 0, 2, 100].into(), "k8s.prod:6443".into());
     let check_address = muster_state::command::CheckVirtualIp { cluster: "c1".into(), address, endpoint };
     let wipe = muster_state::command::WipeDisk { node: "n1".into(), disk: Some("naa.5002".into()), facts_revision: 2 };
+    let os = muster_cluster::JobArgument::OsInstall(Box::default());
+    let install = muster_state::install::InstallAction::Open(muster_state::record::JobKind::InstallOs, os);
     vec![
         ("CheckUpdate", plain(check)),
         ("CheckVirtualIp", plain(check_address)),
-        ("AdvanceInstall", plain(muster_state::command::AdvanceInstall { node: "n1".into() })),
+        ("AdvanceInstall", plain(muster_state::command::AdvanceInstall { node: "n1".into(), action: install })),
         ("WipeDisk", plain(wipe)),
+        ("CancelOperation", plain(muster_state::command::CancelOperation { operation: 7 })),
+        ("RetryOperation", plain(muster_state::command::RetryOperation { operation: 7, by_administrator: false })),
         ("StartRollout", plain(with_files)),
         ("ControlMaintenance", plain(steer(MaintenanceAction::Pause))),
         ("MaintainNodes", plain(ask(NodeAction::Reboot, &"01node".into()))),
-        ("AdvanceMaintenance", plain(AdvanceMaintenance { cluster: "c1".into() })),
+        ("AdvanceMaintenance", plain(advance())),
         ("RecordDrain", drain(Ok(drained))),
         ("RecordDrain-failed", drain(Err("403".into()))),
-        ("RecordSurvey", plain(RecordSurvey { cluster: "c1".into(), started_ms: START_MS, result: Ok(survey) })),
+        (
+            "RecordInspection",
+            plain(RecordInspection { cluster: "c1".into(), started_ms: START_MS, result: Ok(inspection) }),
+        ),
     ]
+}
+
+fn advance() -> AdvanceMaintenance {
+    let position = Some(Position { run: 7, stage: Stage::Kubelets, since_ms: START_MS });
+    let next = MaintenanceMove::StartCycle { node: "01node".into(), purpose: Purpose::Update };
+    AdvanceMaintenance { cluster: "c1".into(), position, next }
 }
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
@@ -75,8 +91,10 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("CheckVirtualIp", Reply::CheckVirtualIp((1, 3))),
         ("AdvanceInstall", Reply::AdvanceInstall(())),
         ("WipeDisk", Reply::WipeDisk(())),
+        ("CancelOperation", Reply::CancelOperation(())),
+        ("RetryOperation", Reply::RetryOperation(())),
         ("RecordDrain", Reply::RecordDrain(())),
-        ("RecordSurvey", Reply::RecordSurvey(())),
+        ("RecordInspection", Reply::RecordInspection(())),
         ("RecordClock", Reply::RecordClock(())),
         ("RecordLostEntries", Reply::RecordLostEntries(())),
     ]
@@ -86,9 +104,16 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(MaintenanceAction::Pause));
-    let last = Turn::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
+    let target =
+        Target { name: "w1".into(), since_ms: 1, is_urgent: true, outcome: Some(Outcome::Failed("gone".into())) };
+    world.state.last_operation += 1;
+    let all = world.state.operations.get_mut(&"c1".into()).expect("the upgrade");
+    let (number, outcome, targets) =
+        (world.state.last_operation, target.outcome.clone(), [("n1".into(), target)].into());
+    all.push(Operation { number, kind: Kind::Reboot, targets, outcome, ..all[0].clone() });
+    let last = Cycle::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
-    (own.asked, own.last) = (
+    (own.request, own.last) = (
         Some(MaintenanceRequest {
             purpose: Purpose::Drain,
             drain: DrainOptions::default(),
