@@ -46,7 +46,9 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             let cluster = state.clusters.get(id)?;
             let MaintenancePlan { nodes, plan, .. } = state.plan_maintenance(cluster, started_ms)?;
             let key_check = plan.key_check.map(|at| nodes[at].id.clone());
-            Some((plan.sync.then(|| state.node_sync(cluster, started_ms)), plan.inspection, key_check))
+            let leaving = nodes.iter().filter(|node| node.maintenance.removal.is_some()).map(|node| node.label());
+            let sync = plan.sync.then(|| (state.node_sync(cluster, started_ms), leaving.collect::<Vec<String>>()));
+            Some((sync, plan.inspection, key_check))
         });
         let Some((sync, inspects, key_check)) = due else {
             etcd = Observer::new(server, id);
@@ -54,8 +56,8 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             sleep(BUSY_INTERVAL).await;
             continue;
         };
-        if let Some(sync) = sync {
-            let result = Box::pin(drain::sync(client, &sync)).await.map_err(|error| error.to_string());
+        if let Some((sync, leaving)) = sync {
+            let result = Box::pin(drain::sync(client, &sync, &leaving)).await.map_err(|error| error.to_string());
             store.propose(RecordDrain { cluster: id.clone(), sync, started_ms, result }).await?;
         }
         if inspects {

@@ -51,22 +51,23 @@ async fn drain_evicts_a_pod_only_when_its_disruption_budget_allows_it() {
         json!([node["spec"]["unschedulable"], node["metadata"]["annotations"][CORDONED_BY]])
     };
 
-    let first = sync(&client, &drain).await.unwrap();
+    let first = sync(&client, &drain, &[]).await.unwrap();
     assert_eq!(cordon("w1"), json!([true, "reboot"]));
     assert_eq!(fake_api.names(PODS), ["cni", "db", "other"]);
     assert!(first.nodes[0].waits_for.contains("shop/db may not be evicted now: the disruption budget db"), "{first:?}");
     assert!(first.not_ready == ["w2"] && first.cordoned_by_others == ["w2"], "{first:?}");
 
     fake_api.put(PODS, mk_pod("db", "w1", "StatefulSet"));
-    assert_eq!(sync(&client, &drain).await.unwrap().nodes[0].pods, 1, "an evicted Pod may still be terminating");
-    assert_eq!(sync(&client, &drain).await.unwrap().nodes[0].pods, 0);
+    assert_eq!(sync(&client, &drain, &[]).await.unwrap().nodes[0].pods, 1, "an evicted Pod may still be terminating");
+    assert_eq!(sync(&client, &drain, &[]).await.unwrap().nodes[0].pods, 0);
 
-    let lifted = sync(&client, &Drain { uncordon: vec!["w1".into(), "w2".into()], ..Drain::default() }).await.unwrap();
+    let lifted =
+        sync(&client, &Drain { uncordon: vec!["w1".into(), "w2".into()], ..Drain::default() }, &[]).await.unwrap();
     assert!(lifted.uncordoned == ["w1", "w2"] && lifted.still_cordoned == ["w2"], "{lifted:?}");
     assert_eq!([cordon("w1"), cordon("w2")], [json!([null, null]), json!([true, null])]);
 
     fake_api.fault(Fault::Status(500));
-    sync(&client, &drain).await.expect_err("no answer must not count as an empty Node");
+    sync(&client, &drain, &[]).await.expect_err("no answer must not count as an empty Node");
     world.stop().await;
 }
 
@@ -78,7 +79,7 @@ async fn pod_that_cannot_be_parsed_fails_the_drain_with_its_name_but_not_its_con
     pod["spec"]["volumes"] = "canary".into();
     fake_api.put(NODES, node("w1", "True"));
     fake_api.put(PODS, pod);
-    let error = Box::pin(sync(&client, &drain_of("w1", DrainOptions::default()))).await.unwrap_err().to_string();
+    let error = Box::pin(sync(&client, &drain_of("w1", DrainOptions::default()), &[])).await.unwrap_err().to_string();
     assert!(error.contains("\"shop/web\" cannot be parsed") && !error.contains("canary"), "{error}");
     assert_eq!(fake_api.names(PODS), ["web"]);
     world.stop().await;
@@ -120,13 +121,13 @@ async fn drain_with_eviction_disabled_bypasses_budgets_but_keeps_the_last_ready_
     ["dns-1", "dns-2"].into_iter().for_each(|name| dns(mk_ready_pod(name, "w1", "ReplicaSet")));
     let drain = drain_of("w1", DrainOptions { disable_eviction: Some(true), ..DrainOptions::default() });
 
-    Box::pin(sync(&client, &drain)).await.unwrap();
+    Box::pin(sync(&client, &drain, &[])).await.unwrap();
     assert_eq!(fake_api.names(PODS), ["dns-2"]);
     dns(mk_pod("dns-3", "w2", "ReplicaSet"));
-    let left = Box::pin(sync(&client, &drain)).await.unwrap().nodes.remove(0);
+    let left = Box::pin(sync(&client, &drain, &[])).await.unwrap().nodes.remove(0);
     assert!(left.waits_for.contains("kept until Pod kube-system/dns-3 is Ready"), "{left:?}");
     dns(mk_ready_pod("dns-3", "w2", "ReplicaSet"));
-    Box::pin(sync(&client, &drain)).await.unwrap();
+    Box::pin(sync(&client, &drain, &[])).await.unwrap();
     assert_eq!(fake_api.names(PODS), ["dns-3"]);
     world.stop().await;
 }
@@ -139,12 +140,12 @@ async fn health_check_after_a_drain_reports_the_pod_that_it_is_waiting_for() {
     fake_api.put(NODES, node("w1", "True"));
     fake_api.put(DAEMON_SETS, json!({ "metadata": { "name": "disk" } }));
     fake_api.put(PODS, mk_ready_pod("disk", "w1", "DaemonSet"));
-    let mut drained = Box::pin(sync(&client, &drain_of("w1", DrainOptions::default()))).await.unwrap();
+    let mut drained = Box::pin(sync(&client, &drain_of("w1", DrainOptions::default()), &[])).await.unwrap();
     let pods = serde_json::from_value(json!([{ "namespace": "shop", "selector": "app=db" }])).unwrap();
     let daemons = drained.nodes.remove(0).daemons.unwrap();
     let check = NodeCheck { name: "w1".into(), daemons, has_rebooted: false, pods };
     let verify = Drain { verify: vec![check], reads_leases: true, ..Drain::default() };
-    let waits_for = async || Box::pin(sync(&client, &verify)).await.unwrap().verified["w1"].clone();
+    let waits_for = async || Box::pin(sync(&client, &verify, &[])).await.unwrap().verified["w1"].clone();
 
     fake_api.put(PODS, mk_pod("disk", "w1", "DaemonSet"));
     assert_eq!(waits_for().await.unwrap(), "Pod shop/disk on w1 is not Ready");
@@ -153,7 +154,7 @@ async fn health_check_after_a_drain_reports_the_pod_that_it_is_waiting_for() {
     let mut db = mk_ready_pod("db", "w2", "StatefulSet");
     db["metadata"]["labels"]["app"] = "db".into();
     fake_api.put(PODS, db);
-    let passed = Box::pin(sync(&client, &verify)).await.unwrap();
+    let passed = Box::pin(sync(&client, &verify, &[])).await.unwrap();
     assert!(passed.verified["w1"].is_none() && passed.addons.is_none(), "{passed:?}");
     assert_eq!(passed.leases.unwrap().unwrap().values().filter(|it| matches!(it, Lease::Held(_))).count(), 2);
     world.stop().await;

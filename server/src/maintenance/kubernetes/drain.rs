@@ -48,7 +48,9 @@ struct Evictor<'a> {
 
 /// Runs one node sync: uncordons and cordons Nodes, evicts Pods, lists the Pods that remain, and
 /// observes the health gates.
-pub(crate) async fn sync(api: &Client, drain: &Drain) -> Result<Drained, LinkError> {
+///
+/// `leaving` has the names of the Nodes that are being removed.
+pub(crate) async fn sync(api: &Client, drain: &Drain, leaving: &[String]) -> Result<Drained, LinkError> {
     let mut drained = Drained::default();
     // Uncordon first, so that evicted Pods can be scheduled on these Nodes.
     for names in drain.uncordon.chunks(CONCURRENCY) {
@@ -96,7 +98,7 @@ pub(crate) async fn sync(api: &Client, drain: &Drain) -> Result<Drained, LinkErr
     if drain.reads_leases {
         drained.leases = Some(Box::pin(read_leases(api)).await.map_err(|error| error.to_string()));
     }
-    drained.addons = gates::addons(api, &not_ready).await;
+    drained.addons = gates::addons(api, gates::Excused { not_ready: &not_ready, leaving }).await;
     drained.verified = Box::pin(gates::verify(api, &drain.verify)).await;
     drained.not_ready = not_ready.into_iter().take(NAMES_MAX).collect();
     Ok(drained)

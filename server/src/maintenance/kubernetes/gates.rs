@@ -30,21 +30,33 @@ use crate::kubernetes::{
 const KUBE_PROXY: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
 const CORE_DNS: &str = "/apis/apps/v1/namespaces/kube-system/deployments/coredns";
 
+/// The names of the Nodes whose unready Pods do not close the gate.
+#[derive(Clone, Copy)]
+pub(super) struct Excused<'a> {
+    pub(super) not_ready: &'a BTreeSet<String>,
+    /// The Nodes that are being removed, possibly because their Pods fail.
+    pub(super) leaving: &'a [String],
+}
+
 /// A summary of the readiness of an add-on's Pods, used to decide whether it has rolled out.
 #[derive(Default)]
 struct AddonPods {
     /// The number of Ready Pods on Ready Nodes.
     ready: u64,
-    /// The NotReady Nodes that have a Pod of the add-on.
+    /// The excused Nodes that have an unready Pod of the add-on.
     unready_nodes: BTreeSet<String>,
+    /// Whether one of those Nodes is being removed.
+    is_on_leaving_node: bool,
     /// The first Pod that is not Ready although its Node is Ready.
     problem: Option<AddonProblem>,
 }
 
 impl AddonPods {
-    fn add(&mut self, object: &Pod, not_ready: &BTreeSet<String>) {
+    fn add(&mut self, object: &Pod, excused: Excused<'_>) {
         let node = pod::node_name(object);
-        if not_ready.contains(node) {
+        let is_leaving = excused.leaving.iter().any(|name| name == node);
+        if excused.not_ready.contains(node) || (is_leaving && !pod::is_ready(object)) {
+            self.is_on_leaving_node |= is_leaving;
             self.unready_nodes.insert(node.to_owned());
         } else if pod::is_ready(object) {
             self.ready += 1;
@@ -80,16 +92,15 @@ fn is_observed(metadata: &ObjectMeta, observed_generation: Option<i64>) -> bool 
 }
 
 /// Checks that kube-proxy and CoreDNS have rolled out, and returns the problem if that cannot be
-/// confirmed. An add-on that is not installed passes. `not_ready` holds the names of the Nodes that
-/// are not Ready.
-pub(super) async fn addons(api: &Client, not_ready: &BTreeSet<String>) -> Option<AddonProblem> {
-    match tokio::try_join!(Box::pin(kube_proxy(api, not_ready)), Box::pin(core_dns(api, not_ready))) {
+/// confirmed. An add-on that is not installed passes.
+pub(super) async fn addons(api: &Client, excused: Excused<'_>) -> Option<AddonProblem> {
+    match tokio::try_join!(Box::pin(kube_proxy(api, excused)), Box::pin(core_dns(api, excused))) {
         Ok((of_proxy, of_dns)) => of_proxy.or(of_dns),
         Err(error) => Some(problem(&format!("the status of kube-proxy and CoreDNS cannot be read: {error}"))),
     }
 }
 
-async fn kube_proxy(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option<AddonProblem>, LinkError> {
+async fn kube_proxy(api: &Client, excused: Excused<'_>) -> Result<Option<AddonProblem>, LinkError> {
     let Some(set) = get::<DaemonSet>(api, KUBE_PROXY).await? else { return Ok(None) };
     let status = set.status.clone().unwrap_or_default();
     let done = count(status.updated_number_scheduled).min(count(status.number_available));
@@ -100,7 +111,7 @@ async fn kube_proxy(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option
     let selector =
         set.spec.as_ref().and_then(|spec| pod::parse_selector(&spec.selector)).unwrap_or_default().to_string();
     let mut pods = AddonPods::default();
-    for_each(api, &pod::with_labels("kube-system", &selector), |object: &Pod| pods.add(object, not_ready)).await?;
+    for_each(api, &pod::with_labels("kube-system", &selector), |object: &Pod| pods.add(object, excused)).await?;
     Ok(kube_proxy_problem(&set, pods))
 }
 
@@ -128,11 +139,11 @@ fn kube_proxy_problem(set: &DaemonSet, pods: AddonPods) -> Option<AddonProblem> 
     })
 }
 
-async fn core_dns(api: &Client, not_ready: &BTreeSet<String>) -> Result<Option<AddonProblem>, LinkError> {
+async fn core_dns(api: &Client, excused: Excused<'_>) -> Result<Option<AddonProblem>, LinkError> {
     let Some(deployment) = get::<Deployment>(api, CORE_DNS).await? else { return Ok(None) };
     let mut pods = AddonPods::default();
     let replicas = list::<Pod>(api, &format!("{}&{CACHED}", pod::dns_replicas())).await?;
-    replicas.iter().for_each(|object| pods.add(object, not_ready));
+    replicas.iter().for_each(|object| pods.add(object, excused));
     Ok(core_dns_problem(&deployment, pods))
 }
 
@@ -140,8 +151,9 @@ fn core_dns_problem(deployment: &Deployment, pods: AddonPods) -> Option<AddonPro
     let status = deployment.status.clone().unwrap_or_default();
     let old = count(status.replicas).saturating_sub(count(status.updated_replicas));
     let is_updated = is_observed(&deployment.metadata, status.observed_generation) && old == 0;
-    let is_available =
-        count(status.available_replicas) > 0 || deployment.spec.as_ref().is_some_and(|it| it.replicas == Some(0));
+    let is_available = count(status.available_replicas) > 0
+        || pods.is_on_leaving_node
+        || deployment.spec.as_ref().is_some_and(|it| it.replicas == Some(0));
     pods.into_problem(is_updated).or_else(|| {
         let why = if is_updated { "has no available replica" } else { "still has replicas of its previous revision" };
         (!is_updated || !is_available).then(|| problem(&format!("Deployment kube-system/coredns {why}")))
@@ -270,10 +282,12 @@ mod tests {
         parse(pod).unwrap()
     }
 
-    /// Summarises `pods` in a cluster whose only NotReady Node is `down`.
+    /// Summarises `pods` in a cluster whose only NotReady Node is `down`, and from which `leaving` is being removed.
     fn summary(pods: &[Pod]) -> AddonPods {
         let mut summary = AddonPods::default();
-        pods.iter().for_each(|pod| summary.add(pod, &["down".to_owned()].into()));
+        pods.iter().for_each(|pod| {
+            summary.add(pod, Excused { not_ready: &["down".to_owned()].into(), leaving: &["leaving".to_owned()] })
+        });
         summary
     }
 
@@ -307,6 +321,17 @@ mod tests {
             [(1, 2, vec![]), (2, 0, vec![]), (2, 1, vec![mk_pod("b", false)]), (1, 1, vec![failing])]
         {
             assert_eq!(check(updated, available, &pods).as_deref(), Some(""));
+        }
+    }
+
+    #[test]
+    fn addon_health_checks_ignore_pods_on_a_node_that_is_being_removed() {
+        let set = json!({ "status": { "desiredNumberScheduled": 2, "updatedNumberScheduled": 2 } });
+        let dns = json!({ "status": { "replicas": 2, "updatedReplicas": 2 } });
+        for (node, is_open) in [("leaving", true), ("b", false)] {
+            let (one, both) = ([mk_pod("a", true), mk_pod(node, false)], [mk_pod(node, false), mk_pod(node, false)]);
+            assert_eq!(kube_proxy_problem(&parse(set.clone()).unwrap(), summary(&one)).is_none(), is_open);
+            assert_eq!(core_dns_problem(&parse(dns.clone()).unwrap(), summary(&both)).is_none(), is_open);
         }
     }
 
