@@ -266,7 +266,7 @@ pub enum Leaving {
 /// The planner's summary of a drain, reboot or removal that has not begun.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// What is requested.
+    /// The purpose of the maintenance cycle that the request starts.
     pub purpose: Purpose,
     /// The overrides of the disruption policy. Empty for a reboot that the machine reports as required.
     pub overrides: &'static [Override],
