@@ -229,7 +229,7 @@ impl WaitFormatter<'_> {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
                 None => format!("the cluster is paused; to continue, run `muster cluster resume {name}`"),
             },
-            Wait::Window => format!("waiting for the maintenance hours: {}", cluster.spec.maintenance.join(", ")),
+            Wait::Window => format!("waiting for the maintenance window: {}", cluster.spec.maintenance.join(", ")),
             Wait::Etcd | Wait::EtcdTooOld => self.etcd(),
             Wait::NodeAhead => "the backup that holds this rollout is older than the cluster".to_owned(),
             Wait::KeyCheck(at) => self.through_link(&format!(

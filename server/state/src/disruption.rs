@@ -75,7 +75,7 @@ pub enum Override {
     Requested,
     /// A user has requested the work with `--now`, or with a command that always starts immediately.
     Now,
-    /// The node is already out of service for this work.
+    /// The node was already taken out of service for this work.
     Started,
     /// The node's certificates are due for renewal.
     Expiring,

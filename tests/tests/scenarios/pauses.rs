@@ -130,7 +130,7 @@ fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance()
     let (server, clock) = server_with(&hours(7, 10))?;
     let machines = join(&server, &["cp1", "w1"])?;
     machines[1].set_fault("RebootRequired")?;
-    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
+    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance window"])?;
 
     // A short jump does not move the replicated state's time, so this pause ends automatically.
     clock.set(-HOUR / 4)?;
@@ -149,7 +149,7 @@ fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance()
     clock.set(0)?;
     server.wait_for_output(&["status"], &["1 problem: Muster has paused prod (ClockMovedBackwards)"])?;
     server.done(&["cluster", "resume"])?;
-    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance hours"])?;
+    server.wait_for_output(&["cluster", "describe", "prod"], &["waiting for the maintenance window"])?;
     let nodes = server.nodes()?;
     ensure!(nodes.iter().all(|node| node["maintenance"]["began"].is_null()), "a drain has begun: {nodes:?}");
     ensure!(count_jobs(&server, "reboot")? == 0);

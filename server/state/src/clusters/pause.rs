@@ -90,7 +90,7 @@ impl Cluster {
 impl State {
     /// Converts a timestamp of the replicated state to wall-clock time, both in Unix milliseconds.
     /// The two differ after a clock that was ahead is corrected, because state timestamps never
-    /// decrease. Use the result for certificate dates and maintenance hours.
+    /// decrease. Use the result for certificate dates and maintenance windows.
     pub const fn wall_ms(&self, state_ms: u64) -> u64 {
         state_ms.saturating_sub(self.clock_lead_ms)
     }

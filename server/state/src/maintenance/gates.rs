@@ -25,7 +25,9 @@ use super::{
     record::{ClusterMaintenance, Cycle, Purpose, Stage, Step},
 };
 use crate::{
-    Change, ClusterId, NodeId, Reason, State, limits,
+    Change, ClusterId, NodeId, Reason, State,
+    disruption::{Disruption, Override},
+    limits,
     message::{Message, ToMessage, msg},
     record::{Cluster, Job, JobState, LockKind, Node, Pool},
 };
@@ -113,12 +115,14 @@ impl State {
         node.has_failed_restart() || (is_settled && is_named)
     }
 
-    /// Checks whether `node` is being drained, and its Pods may be evicted now.
+    /// Checks whether `node` is being drained, and its Pods may be evicted now. Every eviction passes
+    /// this check, however its cycle has returned to the drain.
     pub(super) fn may_evict(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let own = &node.maintenance;
         own.cycle.as_ref().is_some_and(|cycle| {
             cycle.step == Step::Draining
                 && own.failure.is_none()
+                && self.blocker(node, Disruption::Evict, &[Override::Started], now_ms).is_none()
                 && (cycle.now || self.are_leases_renewed(cluster) || self.may_repair(cluster, node, now_ms))
         })
     }

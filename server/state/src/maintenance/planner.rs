@@ -304,6 +304,7 @@ impl<'a> Planner<'a> {
         let awaits_canary = machine.is_updating() && self.canaries[machine.pool] == Canary::Updating;
         match cycle.step {
             Step::Draining if machine.activity == Activity::Failed => {}
+            Step::Draining if self.view.violations.contains(&Rule::Restore) => self.wait(Wait::Paused),
             Step::Draining if cycle.progress == Progress::Pending => self.wait(Wait::Leases),
             Step::Draining => self.wait(Wait::Pods(at)),
             Step::Drained if self.has_failure && !cycle.is_urgent => {}

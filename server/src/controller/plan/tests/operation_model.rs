@@ -299,6 +299,37 @@ fn restore_prefers_a_running_control_plane_to_one_that_is_being_installed() {
     assert_ne!(model.cluster().restore.as_ref().unwrap().node, model.machines[0].id);
 }
 
+#[test]
+fn second_drain_of_a_cordoned_node_waits_for_the_end_of_a_pause() {
+    let drain = Op::Drain(WORKER, Urgency::Normal);
+    let model = run(&[drain, Op::Settle, Op::Pause, drain, Op::Settle]);
+    assert_eq!(model.work_of(WORKER), ["requested drain", "drain Held"]);
+}
+
+#[test]
+fn restore_suspends_a_running_drain() {
+    let stalled_restore = [Op::RestoreCluster(0), Op::Inject(2, Fault::Disconnected), Op::Settle];
+    let blocked_drain = [Op::Inject(WORKER, Fault::BlockedDrain), Op::Drain(WORKER, Urgency::Now), Op::Tick(2)];
+    let model = run(&[&[Op::Snapshot], &blocked_drain[..], &stalled_restore].concat());
+    assert!(model.cluster().is_restoring() && model.is_cordoned(WORKER), "{}", model.describe());
+}
+
+#[test]
+fn drained_node_is_drained_again_after_a_restore_of_a_paused_cluster() {
+    let drained = [Op::Snapshot, Op::Drain(WORKER, Urgency::Normal), Op::Settle, Op::Pause, Op::CloseWindow];
+    assert!(run(&[&drained[..], &[Op::RestoreCluster(0), Op::Settle]].concat()).is_cordoned(WORKER));
+}
+
+#[test]
+fn member_of_a_control_plane_that_died_during_its_job_can_be_removed() {
+    let mut model = Model::after(&[Op::RestartKubelet(0, Urgency::Normal), Op::Tick(1)]);
+    model.run_ops(&[Op::Inject(0, Fault::PoweredOff), Op::Settle]);
+    assert!(model.world.state.exclusive_job(&model.world.cluster).is_some(), "{}", model.describe());
+    model.run_ops(&[Op::RemoveMember(0), Op::Settle]);
+    model.assert_no_violation();
+    assert!(!model.is_etcd_member(0), "{}", model.describe());
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);

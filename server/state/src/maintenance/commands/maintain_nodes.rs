@@ -209,14 +209,9 @@ impl MaintainNodes {
         let request =
             |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now, skips_drain: false });
         match (self.action, &mut own.cycle) {
-            (NodeAction::Drain, Some(cycle)) if !cycle.is_ending() => {
+            (NodeAction::Drain, Some(cycle)) if cycle.is_active() && !cycle.is_ending() => {
                 (cycle.stays, cycle.drain) = (true, self.drain.or(&cycle.drain));
                 cycle.now |= now && cycle.purpose == Purpose::Drain;
-                // Drain again: new Pods may have arrived, or other options may have left some.
-                if cycle.step == Step::Held {
-                    cycle.enter(Step::Draining, now_ms);
-                    cycle.drained_ms = 0;
-                }
             }
             (NodeAction::RestartKubelet, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),

@@ -7,7 +7,7 @@
 use muster_cluster::JobArgument;
 use muster_state::{
     JobId,
-    maintenance::record::{Purpose, Step},
+    maintenance::record::{Purpose, Restored, Step},
     record::{Job, RestoreStage},
 };
 
@@ -75,6 +75,8 @@ pub(super) struct Memory {
     /// The ID and the revision of the last restored etcd.
     restored: (u64, u64),
     member_removal: Option<String>,
+    /// Whether restored data may have returned Pods to drained nodes.
+    has_returned_pods: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -88,6 +90,8 @@ pub(super) struct NodeMemory {
     is_leaving: bool,
     /// Whether it is drained for work that is still to come.
     awaits_work: bool,
+    /// Whether it stays cordoned until a user acts.
+    is_held: bool,
     /// When its last maintenance began.
     began_ms: u64,
     /// The IDs and creation times of its instructions.
@@ -143,6 +147,13 @@ impl Model {
             new.iter().for_each(|job| self.check_job(at, job));
             self.memory.nodes[at].jobs = self.instructions(at).map(|job| (job.id.clone(), job.created_ms)).collect();
         }
+        let check = self.cluster().maintenance.cordon_check;
+        self.memory.has_returned_pods = check.is_some_and(|it| it.restored == Restored::Cluster);
+    }
+
+    /// Checks the evictions from the Node `name`, whose drain has already begun.
+    pub(super) fn check_eviction(&mut self, name: &str) {
+        self.check_start(&[], waived_by(Some(Urgency::Now)), &format!("an eviction from {name}"));
     }
 
     fn watch_drain(&mut self, at: usize) {
@@ -150,8 +161,10 @@ impl Model {
         let cycle = cycle.map(|it| (it.began_ms, it.purpose, it.step));
         let memory = &mut self.memory.nodes[at];
         memory.awaits_work &= matches!(cycle, Some((.., Step::Draining | Step::Drained)));
+        let was_held = std::mem::replace(&mut memory.is_held, matches!(cycle, Some((.., Step::Held))));
         let Some((began_ms, purpose, step)) = cycle else { return };
-        if std::mem::replace(&mut memory.began_ms, began_ms) == began_ms || step != Step::Draining {
+        let is_new = std::mem::replace(&mut memory.began_ms, began_ms) != began_ms;
+        if step != Step::Draining || !(is_new || (was_held && !self.memory.has_returned_pods)) {
             return;
         }
         let of_rollout = (purpose == Purpose::Update && self.memory.rollout_ignores_window).then_some(Urgency::Normal);

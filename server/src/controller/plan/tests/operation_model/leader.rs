@@ -254,6 +254,7 @@ impl Model {
 
     /// Evicts one Pod from the Node `name`.
     fn evict(&mut self, name: &str) -> PodsLeft {
+        self.check_eviction(name);
         let machine = self.machines.iter_mut().find(|it| it.name == name).unwrap();
         if machine.evicted < PODS && !machine.faults.contains(&Fault::BlockedDrain) {
             (machine.evicted, machine.evicted_ms) = (machine.evicted + 1, self.world.now_ms);

@@ -13,9 +13,9 @@ use muster_cluster::{
 use muster_state::{
     NewFleet,
     command::{
-        AcceptEtcdData, AddArtifact, ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, RecordServer,
-        RecordSnapshotCopies, RemoveEtcdMember, RemoveNode, RenewCertificates, RestoreCluster, RetryNode, StartRemoval,
-        StartRollout, UpdateCluster, WipeDisk,
+        AcceptEtcdData, AddArtifact, CancelOperation, ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction,
+        RecordServer, RecordSnapshotCopies, RemoveEtcdMember, RemoveNode, RenewCertificates, RestoreCluster, RetryNode,
+        StartRemoval, StartRollout, UpdateCluster, WipeDisk,
     },
     maintenance::record::Purpose,
     record::ServerUrls,
@@ -88,6 +88,8 @@ pub(super) enum Op {
     Pause,
     Resume,
     Cancel,
+    /// Cancels the newest open operation of any kind.
+    CancelOperation,
     CloseWindow,
     OpenWindow,
     /// Raises the workers' `maxUnavailable` to 2, and their `maxFailed` to 1.
@@ -155,6 +157,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Pause],
         vec![Op::Resume],
         vec![Op::Cancel],
+        vec![Op::CancelOperation],
         vec![Op::CloseWindow],
         vec![Op::OpenWindow],
         vec![Op::ChangeData],
@@ -218,6 +221,7 @@ impl Model {
             Op::Pause => self.control(MaintenanceAction::Pause),
             Op::Resume => self.control(MaintenanceAction::Resume),
             Op::Cancel => self.control(MaintenanceAction::CancelRollout),
+            Op::CancelOperation => self.cancel_operation(),
             Op::CloseWindow | Op::OpenWindow => self.memory.is_window_closed = matches!(op, Op::CloseWindow),
             Op::RelaxLimits => self.memory.budget = 2,
             Op::Snapshot => self.snapshot(),
@@ -360,6 +364,12 @@ impl Model {
             MaintenanceAction::Resume => (memory.is_paused, memory.is_outdated) = (false, false),
             MaintenanceAction::CancelRollout => {}
         });
+    }
+
+    fn cancel_operation(&mut self) {
+        if let Some(operation) = self.world.state.open_operations(&self.world.cluster).last().map(|it| it.number) {
+            self.request(CancelOperation { operation }, |_| {});
+        }
     }
 
     fn add_machine(&mut self, at: usize) {
