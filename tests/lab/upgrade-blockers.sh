@@ -129,7 +129,7 @@ END
   check_output 'pods\.site\.example'
   if [ "$STATUS" = 0 ]; then
     check_fails "the upgrade stops" muster wait cluster/lab --for "version=v$TO" --timeout 5m
-    check_output 'has stopped'
+    check_output 'has stopped.*test Job in kube-system does not complete'
     check_succeeds "it can be cancelled" muster cluster cancel lab --yes
   fi
   check "the API server was not touched" "$(api_server)" "$before"
@@ -139,8 +139,10 @@ END
 test_upgrade() {
   begin
   check_succeeds "repeating the command succeeds during the upgrade" upgrade --yes
+  check_output "$(grep -oEm1 '\bop-[0-9]+' "$WORK/plan") \(upgrade\) is running"
   until_done 10
   check_succeeds "it succeeds afterwards too" upgrade --yes
+  check_output "already runs v$TO"
   check_worker_has_coredns n2
   check "the old API server manifest is kept" "$(has_previous_file n1 "kube-apiserver:v$FROM")" yes
   if is_selected local-changes; then

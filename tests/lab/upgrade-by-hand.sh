@@ -71,7 +71,7 @@ check_since_end 60 "the label and the lasting taint are back" "r7 muster.example
 for file in admin.conf scheduler.conf; do check_since_end 60 "$file has both authorities" 2 authorities $file; done
 check_since_end 60 "the version has followed" 1 count 'VersionChangeDetected.*v1.34.3' muster events
 check_since_end 240 "the repair of the kubeconfigs is recorded" 1 count 'DriftCorrected.*second CA of scheduler.conf' muster events
-check_since_end 240 "the newer machine has joined" 1 count 'n3 .*Ready' kubectl get nodes n3 --no-headers
+check_since_end 240 "the newer machine has joined" 1 count '^n3 +Ready ' kubectl get nodes n3 --no-headers
 muster events | grep -E 'DriftCorrected|VersionChangeDetected|JobFailed'
 
 section "the dropped patches"

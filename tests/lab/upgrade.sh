@@ -155,7 +155,8 @@ by-hand() { # each command right after the one before, and nothing is drained
 # Each fault runs concurrently with the upgrade, waits for its trigger, and records that it was injected.
 record_fault() { section "$2"; touch "$WORK/struck-$1"; }
 during_kubeadm_upgrade() { # NODE: returns while kubeadm runs there. Polls inside the machine, because the run is short
-  node exec "$1" sh -c 'until pgrep -f "[k]ubeadm.* upgrade (apply|node)" >/dev/null; do sleep 0.05; done; '"${2:-}"
+  # The agent first runs it with --help, to list its phases.
+  node exec "$1" sh -c 'until pgrep -af "[k]ubeadm.* upgrade (apply|node)" | grep -qv -e --help; do sleep 0.02; done; '"${2:-}"
 }
 agent_dies() {
   node exec n2 sh -c "until grep -q :v$TO /etc/kubernetes/manifests/kube-apiserver.yaml; do sleep 0.3; done"
