@@ -188,7 +188,8 @@ for cell in $MATRIX_CELLS; do
     check_eventually 300 "the removal ends" gone removal_result "$name"
     PHASE=$(removal_result "$name")
     # The agent's preflight checks run kubeadm and the kubelet briefly.
-    check_eventually 30 "the machine is clean" "" node exec "$host" sh -c 'find /etc/kubernetes /etc/cni/net.d /var/lib/etcd -type f ! -name .kubelet-keep; pgrep -l "^(etcd|kube-)"; systemctl is-active kubelet | grep -x active'
+    check_eventually 30 "the machine is clean" checked node exec "$host" sh -c 'find /etc/kubernetes /etc/cni/net.d /var/lib/etcd -type f ! -name .kubelet-keep
+      pgrep -l "^(etcd|kube-)"; systemctl is-active kubelet | grep -x active; echo checked'
   else
     RETRY_INTERVAL=2 retry 480 has_final_phase "$name" || true
   fi

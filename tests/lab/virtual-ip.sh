@@ -206,13 +206,16 @@ test_second-cluster() {
 
   machine n4
   node exec s1 ip address add 192.0.2.110/32 dev eth0
-  create_small second n4 "virtualIP: 198.51.100.100"
+  # The server accepts this address only until the machine has enrolled.
+  create_small second n4 "virtualIP: 192.0.2.14"
   agent n4
+  check_finding n4 "the machine's own address" "192.0.2.14 is already an address of this machine"
+  apply_small second n4 "virtualIP: 198.51.100.100" >/dev/null
   check_finding n4 "an address off the subnet" "198.51.100.100 is outside of this machine's subnets"
   apply_small second n4 "virtualIP: 192.0.2.110" >/dev/null
   check_finding n4 "an address of another machine" "192.0.2.110 is in use by the machine with the MAC address"
-  apply_small second n4 "virtualIP: 192.0.2.14" >/dev/null
-  check_finding n4 "the machine's own address" "192.0.2.14 is already an address of this machine"
+  check_fails "the server refuses the address of a node" apply_small second n4 "virtualIP: 192.0.2.14"
+  check_output 'is in use by node n4'
   apply_small second n4 "virtualIP: 192.0.2.101" "endpoint: k8s.prod:6443" >/dev/null
   check_finding n4 "a name of another address" "does not resolve to the virtual IP"
   node exec n4 mv /usr/sbin/keepalived /root/
