@@ -45,8 +45,11 @@ is_disconnected() { [ "$(nodes id "n['id'] == '$1' and not n.get('connected')")"
 is_in() { [ "$(nodes phase "name == '$1'")" = "$2" ]; }
 has_members() { [ "$(etcd_members | grep -c :2380)" = "$1" ]; }
 run_logged() { echo "\$ $*"; "$@" 2>&1; } # prints the command, then runs it
+is_recognised() { [ -n "$(nodes previousName "n['id'] == '$ID'")" ]; }
+save_suggestion() { muster get nodes 2>&1 | grep -o "muster node approve $ID --fingerprint .*" >"$WORK/next"; }
 printed() { # runs the command that `muster get nodes` suggests for the pending machine
-  muster get nodes 2>&1 | grep -o "muster node approve $ID.*" >"$WORK/next"
+  # There is none while Muster probes the node that has the same hardware.
+  require 60 "Muster suggests a command" save_suggestion
   read -ra line <"$WORK/next"; run_logged "${line[@]}"
 }
 key() { grep -aom1 'key=sha256:[0-9a-f]*' "$1" | cut -d= -f2; } # CONSOLE: prints the key fingerprint
@@ -82,6 +85,8 @@ section "it loses power, and comes back with empty memory"
 kill -KILL "$MACHINE"; wait "$MACHINE" 2>/dev/null || true; START=$(date +%s)
 retry 60 is_disconnected "$ID"; echo "its agent counted as attached for $(( $(date +%s) - START )) s"
 power_on; wait_until_pending 192.0.2.21; START=$(date +%s)
+# Until its old Node is no longer Ready, --returned approves nothing.
+require 120 "Muster recognises the worker" is_recognised
 run_logged muster node approve --returned --yes
 run_logged muster wait "node/$ID" --for phase=Ready
 echo "Ready $(( $(date +%s) - START )) s later"

@@ -111,7 +111,7 @@ async fn tap(browser: &Browser, number: usize) -> Result<Option<Duration>> {
     touch(browser, &format!("document.querySelectorAll('.tiles a')[{}]", number * 331 % (INITIAL_MACHINES / 2)))
         .await?;
     let took = browser.run("window.answered.then(arguments[0])").await?;
-    if took == "alongside" {
+    if took == "beside" {
         return Ok(None);
     }
     Ok(Some(Duration::from_secs_f64(took.as_f64().context("the tap selected no machine")? / 1000.0)))
