@@ -31,7 +31,10 @@ is_disconnected() { muster get nodes "$1" -o json | jq -e '(.items[0] // .) | .c
 section "a join is interrupted"
 skip_etcd_step
 EDIT="/^  kubeadm:/,\$d" declare_cluster 2 1
-agents n1 n2 n3
+agents n1 n3
+# Otherwise n2 might be the one that runs `kubeadm init`.
+require 180 "n1 initialises the cluster" node exec n1 test -e "$MANIFESTS/etcd.yaml"
+agent n2
 # Polls inside the machine, because the step is short.
 check_succeeds "the agent of n2 is killed while kubeadm runs" node exec n2 timeout 300 sh -c \
   "until [ -e $MANIFESTS/etcd.yaml ]; do sleep 0.02; done; pgrep -x kubeadm && pkill -KILL -x 'muster-agent|kubeadm'"
