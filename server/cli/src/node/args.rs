@@ -37,7 +37,7 @@ pub enum NodeCommand {
     /// Remove nodes from their cluster: drain, leave etcd, reset the machine, delete the Node
     ///
     /// Prints a plan first. `muster node uncordon` cancels a removal until its drain has ended.
-    #[command(mut_arg("force", |arg| arg.help(FORCE_HELP)))]
+    #[command(mut_arg("force", |arg| arg.help(FORCE_HELP).long_help(None)))]
     Remove(RemoveNodeArgs),
     /// Remove a control plane, then join a machine that is pending approval in its place
     Replace(ReplaceNodeArgs),
