@@ -54,7 +54,8 @@ fn check_pairs(offset: usize, stride: usize) {
                 }
             }
             model.run_op(Op::Settle);
-            violations.extend(model.recover().violation);
+            // With --nocapture, a long run shows each failure at once.
+            violations.extend(model.recover().violation.inspect(|(_, description)| println!("{description}\n")));
         }
     }
     if let Some((_, first)) = violations.first() {
