@@ -7,7 +7,7 @@ use super::Session;
 use super::error::Error;
 use super::link::ServerStream;
 use crate::instruction::Instruction;
-use crate::preflight::{self, Requirements};
+use crate::preflight;
 
 impl Session {
     /// Applies the preflight check settings in the server's message `next`. If they have changed,
@@ -23,10 +23,7 @@ impl Session {
                 preflight::save_requirements(state_dir, received);
                 received.clone()
             }
-            None if next.complete => preflight::load_requirements(state_dir),
-            // An older server does not send the checks that the cluster file disables, so ignore
-            // all of them.
-            None => Requirements { ignored: vec!["all".to_owned()], ..Requirements::default() },
+            None => preflight::load_requirements(state_dir),
         };
         self.agent.executor.require(Some(requirements));
         self.clocks.preflight_at = Instant::now();
