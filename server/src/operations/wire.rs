@@ -104,7 +104,11 @@ impl<'a> Renderer<'a> {
         let (state, all) = (self.state, self.maintenance(cluster));
         let nodes = state.pending_nodes(operation).filter_map(|node| maintenance::wire::of_node(state, node));
         let Some(node) = nodes.max_by_key(|it| (it.step() == Step::Failed, it.step() != Step::Queued)) else { return };
-        if node.step() == Step::Failed && operation.kind != Kind::Uncordon {
+        // The failure of any node holds back the requests that are not urgent.
+        let is_queued = |it: &Node| it.maintenance.request.as_ref().is_some_and(|it| !it.now && !it.skips_drain);
+        let is_held_back = state.pending_nodes(operation).all(is_queued)
+            && state.nodes_of(&cluster.id).any(|it| it.maintenance.failure.is_some());
+        if (node.step() == Step::Failed || is_held_back) && operation.kind != Kind::Uncordon {
             (wire.stopped, wire.next) = (all.stopped, all.next);
         }
         let is_removed = operation.kind == Kind::Removal;

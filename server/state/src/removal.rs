@@ -22,7 +22,7 @@ use crate::{
     maintenance::{
         Leaving,
         commands::advance_maintenance::require,
-        record::{Cycle, MaintenanceRequest, Purpose, Step},
+        record::{MaintenanceRequest, Purpose, Step},
     },
     message::{Message, ToMessage, msg},
     nodes::commands::remove,
@@ -69,7 +69,12 @@ impl Node {
             Some(cycle) if cycle.is_ending() => cycle.skip_verification(now_ms),
             // A reboot or an update that is under way finishes first.
             Some(cycle) if cycle.is_at_work() && !has_failed && cycle.purpose != Purpose::Remove => {}
-            Some(cycle) => cycle.enter(Step::Held, now_ms),
+            Some(cycle) => {
+                // A node that Muster has only drained needs no cordon if the removal is cancelled.
+                let is_released = cycle.hold.is_none() && !cycle.is_at_work();
+                cycle.enter(Step::Held, now_ms);
+                cycle.hold.take_if(|_| is_released);
+            }
             None => {}
         }
     }
@@ -296,12 +301,8 @@ impl State {
         for id in self.nodes_of(cluster).filter(is_aborted).map(|node| node.id.clone()).collect::<Vec<_>>() {
             self.unschedule_member_removal(cluster, &id);
             let Some(node) = self.nodes.get_mut(&id) else { continue };
-            (node.maintenance.removal, node.maintenance.request) = (None, None);
-            if node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Remove) {
-                node.withdraw_jobs(Job::is_maintenance, msg::cancelled(), self.now_ms);
-                node.maintenance.cycle = Some(Cycle::new(Purpose::Drain, Step::Uncordoning, self.now_ms));
-                node.maintenance.failure = None;
-            }
+            node.maintenance.removal = None;
+            node.cancel_work(Purpose::Remove, self.now_ms);
             self.node_event(true, Reason::MaintenanceEnded, msg::removal_cancelled(), &id);
             self.refresh_node(&id);
         }

@@ -48,6 +48,10 @@ fn operations_are_listed_cancelled_retried_and_followed_across_a_leader_change()
     let stopped = fleet.muster(&["operation", "wait", &reboot, "--timeout", "2m"])?;
     ensure!(stopped.code == 1 && stopped.stderr.contains("the reboot has stopped"), "{stopped:?}");
     ensure!(stopped.stderr.contains("muster node retry w1"), "{stopped:?}");
+    let queued = start(&fleet, &["node", "drain", "cp1"])?;
+    let held = fleet.muster(&["operation", "wait", &queued, "--timeout", "1m"])?;
+    ensure!(held.code == 1 && held.stderr.contains("muster node retry w1"), "{held:?}");
+    fleet.run_ok(&["operation", "cancel", &queued, "--yes"])?;
     fleet.wait_for_output(&["operation", "list"], &["Cancelled", "Stopped"])?;
     machines[0].report_fault(&fleet.servers[0], "")?;
     let leader = fleet.leader()?;

@@ -50,7 +50,7 @@ impl State {
                     msg::restored_cordon_removed()
                 }
                 (Restored::Records, None) if is_cordoned => {
-                    *cycle = Some(Cycle { stays: true, ..Cycle::new(Purpose::Drain, Step::Held, now_ms) });
+                    *cycle = Some(Cycle::new(Purpose::Drain, Step::Held, now_ms));
                     msg::cordoned_since_backup()
                 }
                 (Restored::Records, Some(Cycle { step: Step::Held, .. })) if is_schedulable => {

@@ -73,11 +73,11 @@ impl Work for Rollout {
 pub(crate) struct Drain;
 
 impl Work for Drain {
-    fn target_outcome(&self, _: &State, _: &Cluster, node: &Node, _: &Target) -> Option<Outcome> {
-        match node.maintenance.cycle.as_ref().filter(|cycle| cycle.stays && !cycle.is_ending()) {
+    fn target_outcome(&self, _: &State, _: &Cluster, node: &Node, target: &Target) -> Option<Outcome> {
+        match node.maintenance.cycle.as_ref().filter(|cycle| cycle.purpose == Purpose::Drain && !cycle.is_ending()) {
             _ if is_queued(node, Purpose::Drain) => None,
             Some(cycle) if cycle.step != Step::Held => None,
-            Some(cycle) if cycle.drained_ms != 0 => Some(Outcome::Succeeded(msg::target_drained())),
+            Some(cycle) if cycle.drained_ms >= target.since_ms => Some(Outcome::Succeeded(msg::target_drained())),
             Some(_) | None => Some(Outcome::Failed(msg::target_withdrawn())),
         }
     }
@@ -137,45 +137,19 @@ fn is_queued(node: &Node, purpose: Purpose) -> bool {
     node.maintenance.request.as_ref().is_some_and(|request| request.purpose == purpose)
 }
 
-/// Returns the command that applies `action` to `nodes` with the default options.
-fn command<'a>(action: NodeAction, nodes: impl IntoIterator<Item = &'a Node>) -> MaintainNodes {
-    let nodes = nodes.into_iter().map(|node| node.id.clone()).collect();
-    MaintainNodes { nodes, action, drain: DrainOptions::default(), now: false }
-}
-
-/// Withdraws the requests, and uncordons the nodes that are drained only for this work. A reboot that has
-/// begun finishes with its health gates, unless it has failed.
+/// Withdraws the requests, and uncordons the nodes that are drained only for this work.
 pub(crate) fn cancel(
     purpose: Purpose,
     state: &mut State,
     operation: &Operation,
     context: Context,
 ) -> Result<(), Refusal> {
-    let is_stoppable = |node: &Node| {
-        let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.purpose == purpose && !cycle.is_ending());
-        cycle.is_some_and(|cycle| {
-            !cycle.is_at_work() || node.maintenance.failure.is_some() || purpose == Purpose::Remove
-        })
-    };
-    let was_drained_before = |node: &Node| {
-        let since_ms = operation.targets.get(&node.id).map_or(0, |target| target.since_ms);
-        let stays = |cycle: &Cycle| if purpose == Purpose::Drain { cycle.began_ms < since_ms } else { cycle.stays };
-        node.maintenance.cycle.as_ref().is_some_and(stays)
-    };
-    let (released, others): (Vec<&Node>, Vec<&Node>) =
-        state.pending_nodes(operation).partition(|node| is_stoppable(node) && !was_drained_before(node));
-    let others: Vec<NodeId> = others.into_iter().map(|node| node.id.clone()).collect();
-    command(NodeAction::Uncordon, released).apply(state, context)?;
-    for id in &others {
+    for id in &state.pending_nodes(operation).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
         let Some(node) = state.nodes.get_mut(id) else { continue };
-        if is_stoppable(node) {
-            node.hold(msg::cancelled(), context.now_ms);
+        if let Some((cycle, target)) = node.maintenance.cycle.as_mut().zip(operation.targets.get(id)) {
+            cycle.hold.take_if(|hold| purpose == Purpose::Drain && hold.since_ms >= target.since_ms);
         }
-        node.maintenance.request.take_if(|request| request.purpose == purpose);
-        node.maintenance
-            .cycle
-            .iter_mut()
-            .for_each(|cycle| cycle.stays &= purpose != Purpose::Drain || !cycle.is_active());
+        node.cancel_work(purpose, context.now_ms);
         if purpose == Purpose::Remove {
             state.cancel_removal(id);
         }
@@ -189,6 +163,7 @@ pub(crate) fn cancel(
 /// Retries the failed maintenance of the operation's nodes.
 pub(crate) fn retry_failed(state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
     let failed = state.affected_nodes(operation).into_iter().filter(|node| node.maintenance.failure.is_some());
-    let retry = command(NodeAction::Retry, failed);
+    let nodes = failed.map(|node| node.id.clone()).collect();
+    let retry = MaintainNodes { nodes, action: NodeAction::Retry, drain: DrainOptions::default(), now: false };
     if retry.nodes.is_empty() { Err(nothing_to_retry()) } else { retry.apply(state, context) }
 }

@@ -381,8 +381,8 @@ pub struct Cycle {
     /// Whether this machine's drain and job proceed even if another machine has failed or the
     /// cluster-wide health checks have not passed.
     pub now: bool,
-    /// Whether the machine stays cordoned after the work, because a user has drained it.
-    pub stays: bool,
+    /// Set if the machine stays cordoned after the work, for example because a user has drained it.
+    pub hold: Option<Hold>,
     /// When the maintenance operation began, before the drain.
     pub began_ms: u64,
     /// When the last Pod was evicted.
@@ -414,6 +414,16 @@ pub struct Cycle {
     pub probe: Option<super::probe::Probe>,
 }
 
+/// A cordon that lasts until a user removes it, whatever other work starts, ends or is cancelled meanwhile.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Hold {
+    /// When the hold began, in Unix milliseconds.
+    pub since_ms: u64,
+    /// The options of the user's drain, with which the machine is drained again after a restore.
+    pub drain: DrainOptions,
+}
+
 /// A step of a machine's maintenance operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
@@ -433,6 +443,14 @@ pub enum Step {
     Held,
 }
 
+impl NodeMaintenance {
+    /// Begins `cycle`. The hold of the previous cycle continues.
+    pub(crate) fn replace_cycle(&mut self, cycle: Cycle) {
+        let hold = self.cycle.take().and_then(|previous| previous.hold).or(cycle.hold);
+        self.cycle = Some(Cycle { hold, ..cycle });
+    }
+}
+
 impl Cycle {
     /// Creates a maintenance operation that starts at the given step.
     pub fn new(purpose: Purpose, step: Step, now_ms: u64) -> Self {
@@ -441,7 +459,7 @@ impl Cycle {
             step,
             drain: DrainOptions::default(),
             now: false,
-            stays: false,
+            hold: (step == Step::Held).then(|| Hold { since_ms: now_ms, drain: DrainOptions::default() }),
             began_ms: now_ms,
             drained_ms: 0,
             step_ms: now_ms,
@@ -462,15 +480,22 @@ impl Cycle {
         (self.waits_for, self.healthy_ms) = (Message::default(), None);
         self.is_wait_reported &= step != Step::Verifying;
         if step == Step::Held {
-            (self.purpose, self.stays) = (Purpose::Drain, true);
+            // The options of the work that has ended must not apply to a later drain.
+            let drain = self.keep_cordon(&DrainOptions::default(), now_ms).drain.clone();
+            (self.purpose, self.drain, self.now) = (Purpose::Drain, drain, false);
         }
+    }
+
+    /// Returns the machine's hold. If it has none, begins one with these options.
+    pub(crate) fn keep_cordon(&mut self, drain: &DrainOptions, now_ms: u64) -> &mut Hold {
+        self.hold.get_or_insert_with(|| Hold { since_ms: now_ms, drain: drain.clone() })
     }
 
     /// Advances to the final maintenance step: the machine is uncordoned, or stays cordoned if a
     /// user has drained it.
     pub(crate) fn leave(&mut self, now_ms: u64) {
         self.verifies |= self.is_at_work();
-        self.enter(if self.stays { Step::Held } else { Step::Uncordoning }, now_ms);
+        self.enter(if self.hold.is_some() { Step::Held } else { Step::Uncordoning }, now_ms);
     }
 
     /// Lets the maintenance operation end without waiting for the health gates.

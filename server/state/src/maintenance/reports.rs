@@ -210,6 +210,7 @@ impl State {
                 self.node_event(true, Reason::MaintenanceWaiting, text, id);
             }
         } else if cycle.purpose == Purpose::Drain {
+            cycle.hold.iter_mut().for_each(|hold| hold.drain = cycle.drain.clone());
             cycle.enter(Step::Held, now_ms);
             self.node_event(false, Reason::MaintenanceEnded, msg::node_drained(), id);
         } else {
@@ -332,12 +333,43 @@ impl Node {
         cycle.into_iter().for_each(|cycle| cycle.enter(Step::Held, now_ms));
     }
 
+    /// Ends the work of the node's cycle without its health gates. The node is uncordoned unless it has a hold.
+    pub(crate) fn stop_cycle(&mut self, why: Message, now_ms: u64) {
+        let own = &mut self.maintenance;
+        let Some(cycle) = &mut own.cycle else { return };
+        let was_at_work = cycle.is_at_work();
+        own.failure.take_if(|_| was_at_work || cycle.step == Step::Draining);
+        if !cycle.is_ending() && std::mem::replace(&mut cycle.purpose, Purpose::Drain) == Purpose::Reboot {
+            // Otherwise a reboot that the machine reports as required would start again immediately.
+            own.rebooted_ms = now_ms;
+        }
+        cycle.leave(now_ms);
+        cycle.verifies = false;
+        if was_at_work {
+            self.withdraw_jobs(Job::is_maintenance, why, now_ms);
+        }
+    }
+
+    /// Cancels the node's queued or running work of this purpose, and no other. A reboot that has begun
+    /// finishes with its health gates, unless it has failed.
+    pub(crate) fn cancel_work(&mut self, purpose: Purpose, now_ms: u64) {
+        let own = &mut self.maintenance;
+        own.request.take_if(|request| request.purpose == purpose);
+        let Some(cycle) = own.cycle.as_ref().filter(|cycle| !cycle.is_ending()) else { return };
+        let must_finish = purpose == Purpose::Reboot && cycle.is_at_work() && own.failure.is_none();
+        // A cordon without a hold only waits for the queued work.
+        if (cycle.purpose == purpose && !must_finish) || (cycle.step == Step::Held && cycle.hold.is_none()) {
+            self.stop_cycle(msg::cancelled(), now_ms);
+        }
+    }
+
     /// Removes the node from the upgrade. A node that may be partly upgraded stays cordoned, and a
     /// job that may be running is allowed to finish.
     pub(crate) fn leave_upgrade(&mut self, why: Message, now_ms: u64) {
-        let is_of_reboot =
-            self.maintenance.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Reboot && it.is_at_work());
-        if is_of_reboot {
+        // The job and the failure of other work stay, so that it does not continue without a retry.
+        let (own, is_other) = (&self.maintenance, |cycle: &&Cycle| cycle.purpose != Purpose::Update);
+        let has_failed_drain = |cycle: &Cycle| cycle.step == Step::Draining && own.failure.is_some();
+        if own.cycle.as_ref().filter(is_other).is_some_and(|cycle| cycle.is_at_work() || has_failed_drain(cycle)) {
             return;
         }
         let is_disconnected = self.attached.is_none();
@@ -352,10 +384,6 @@ impl Node {
             return;
         };
         match cycle.step {
-            Step::Draining | Step::Drained if cycle.stays => {
-                cycle.purpose = Purpose::Drain;
-                cycle.enter(Step::Draining, now_ms);
-            }
             Step::Draining | Step::Drained => cycle.leave(now_ms),
             Step::Working | Step::Returning if !has_job => cycle.enter(Step::Held, now_ms),
             // A Pod that the update has broken must not block the rollout that repairs it.

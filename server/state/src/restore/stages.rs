@@ -125,7 +125,8 @@ impl State {
         for node in self.nodes.values_mut().filter(|it| it.placement().is_some_and(|place| place.cluster == *id)) {
             node.maintenance.request = None;
             // Nothing has changed on a node that Muster has only drained, so it needs no cordon.
-            let cycle = node.maintenance.cycle.as_mut().filter(|it| !it.stays && !it.is_at_work() && !it.is_ending());
+            let cycle =
+                node.maintenance.cycle.as_mut().filter(|it| it.hold.is_none() && !it.is_at_work() && !it.is_ending());
             cycle.into_iter().filter(|it| it.is_active()).for_each(|it| it.leave(now_ms));
             node.hold(why.clone(), now_ms);
             if old.contains(&node.id) {

@@ -1,14 +1,30 @@
 //! Tests of the outcomes of rollouts, drains and reboots.
 
-use muster_cluster::{enums::Reboot, facts::Finding, maintenance::drain::REBOOT_REQUIRED};
+use muster_cluster::{
+    enums::Reboot,
+    facts::Finding,
+    maintenance::{drain::REBOOT_REQUIRED, seconds::Seconds},
+};
 use muster_state::{
-    command::{ApproveNode, Enrol, RetryOperation},
+    command::{ApproveNode, Enrol, RetryOperation, StartRemoval},
     operation::Kind,
 };
 
 use super::configuration::{configured, with_max_pods};
 use super::*;
 use crate::operations::{assert_failed, cancel, newest, outcome, retry};
+
+fn removal(machine: u8) -> StartRemoval {
+    StartRemoval { nodes: [id(machine)].into(), ..Default::default() }
+}
+
+/// Returns a fleet in which a user has drained machine 4 with these options, and whose further drains are blocked.
+fn drained(drain: DrainOptions) -> Fleet {
+    let mut fleet = Fleet::new();
+    fleet.world.done(MaintainNodes { drain, ..ask(NodeAction::Drain, &id(4)) });
+    fleet.run();
+    Fleet { has_budget: true, ..fleet }
+}
 
 #[test]
 fn failed_upgrade_stays_open_until_a_retry_completes_it() {
@@ -145,7 +161,7 @@ fn cancelled_removal_or_second_drain_keeps_the_cordon_of_an_earlier_drain() {
     fleet.world.done(ask(NodeAction::Drain, &id(4)));
     fleet.run();
     fleet.has_budget = true;
-    let removal = muster_state::command::StartRemoval { nodes: [id(4)].into(), ..Default::default() };
+    let removal = removal(4);
     let requests: [(Kind, muster_state::Command); 2] =
         [(Kind::Drain, ask(NodeAction::Drain, &id(4)).into()), (Kind::Removal, removal.into())];
     for (kind, request) in requests {
@@ -167,4 +183,86 @@ fn drain_and_reboot_do_not_displace_each_other_while_they_are_queued() {
         fleet.world.done(ask(first, &id(machine)));
         assert!(fleet.world.apply(ask(second, &id(machine))).unwrap_err().to_string().contains("has not begun yet"));
     }
+}
+
+#[test]
+fn options_of_completed_or_cancelled_work_do_not_apply_to_a_later_drain() {
+    let forced = DrainOptions { force: Some(true), ..DrainOptions::default() };
+    let options = |fleet: &Fleet| fleet.world.node(&id(4)).maintenance.cycle.as_ref().unwrap().drain.clone();
+    for (action, kind) in [(NodeAction::Drain, Kind::Drain), (NodeAction::Reboot, Kind::Reboot)] {
+        let mut fleet = drained(forced.clone());
+        let drain = DrainOptions { grace_period: Some(Seconds(1)), ..DrainOptions::default() };
+        fleet.world.done(MaintainNodes { drain: drain.clone(), ..ask(action, &id(4)) });
+        fleet.run();
+        assert_eq!(options(&fleet), drain, "{kind}");
+        fleet.world.done(cancel(&fleet.world, kind));
+        assert_eq!(options(&fleet), forced, "a restore repeats the completed drain, not the {kind}");
+    }
+}
+
+#[test]
+fn drain_does_not_take_a_reboot_without_evictions_for_its_own_work() {
+    let mut fleet = Fleet::new();
+    let drain = DrainOptions { skip: Some(true), ..DrainOptions::default() };
+    fleet.world.done(MaintainNodes { drain, ..ask(NodeAction::Reboot, &id(4)) });
+    fleet.run_to(&id(4), JobKind::Reboot);
+    fleet.has_budget = true;
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.run();
+    assert_eq!([Kind::Reboot, Kind::Drain].map(|kind| outcome(&fleet.world, kind)), ["Succeeded", "open"]);
+    assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
+}
+
+#[test]
+fn second_drain_that_never_ran_fails() {
+    let mut fleet = drained(DrainOptions::default());
+    fleet.world.done(ask(NodeAction::Drain, &id(4)));
+    fleet.world.done(removal(4));
+    assert_failed(&fleet.world, Kind::Drain, "an uncordon");
+}
+
+#[test]
+fn cancelling_one_operation_of_a_node_keeps_only_the_cordon_of_an_earlier_drain() {
+    let request = |kind| match kind {
+        Kind::Drain => muster_state::Command::from(ask(NodeAction::Drain, &id(4))),
+        Kind::Reboot => ask(NodeAction::Reboot, &id(4)).into(),
+        _ => removal(4).into(),
+    };
+    let cases = [
+        ([Kind::Reboot, Kind::Drain], Kind::Drain, 1),
+        ([Kind::Drain, Kind::Reboot], Kind::Drain, 1),
+        ([Kind::Reboot, Kind::Removal], Kind::Removal, 0),
+    ];
+    for (kinds, cancelled, reboots) in cases {
+        for mut fleet in [drained(DrainOptions::default()), Fleet { has_budget: true, ..Fleet::new() }] {
+            let before = fleet.step(&id(4));
+            for kind in kinds {
+                fleet.world.done(request(kind));
+                fleet.run();
+            }
+            let last = fleet.world.state.last_operation;
+            fleet.world.done(cancel(&fleet.world, cancelled));
+            fleet.has_budget = false;
+            fleet.world.now_ms += 60_000;
+            fleet.run();
+            let found = (fleet.step(&id(4)), fleet.jobs(JobKind::Reboot).len(), fleet.world.state.last_operation);
+            assert_eq!(found, (before, reboots, last), "{kinds:?}");
+        }
+    }
+}
+
+#[test]
+fn cancelled_rollout_does_not_restart_a_reboot_whose_drain_has_timed_out() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    let drain = DrainOptions { timeout: Some(Seconds(60)), ..DrainOptions::default() };
+    fleet.world.done(MaintainNodes { drain, ..ask(NodeAction::Reboot, &id(4)) });
+    fleet.begin_cycle(&id(4));
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.world.now_ms += 61_000;
+    fleet.world.done(fleet.sync());
+    fleet.world.done(cancel(&fleet.world, Kind::Upgrade));
+    fleet.has_budget = false;
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::Reboot), []);
+    assert!(fleet.world.node(&id(4)).maintenance.failure.is_some());
 }

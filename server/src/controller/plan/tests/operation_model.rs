@@ -321,6 +321,14 @@ fn drained_node_is_drained_again_after_a_restore_of_a_paused_cluster() {
 }
 
 #[test]
+fn restore_that_ends_a_removal_keeps_the_cordon_of_an_earlier_drain() {
+    let blocked =
+        [Op::Snapshot, Op::Inject(WORKER, Fault::BlockedDrain), Op::Drain(WORKER, Urgency::Normal), Op::Tick(4)];
+    let removal = [Op::Remove(WORKER, Urgency::Normal), Op::Tick(4), Op::RestoreCluster(0), Op::Settle];
+    assert!(run(&[&blocked[..], &removal].concat()).is_cordoned(WORKER));
+}
+
+#[test]
 fn member_of_a_control_plane_that_died_during_its_job_can_be_removed() {
     let mut model = Model::after(&[Op::RestartKubelet(0, Urgency::Normal), Op::Tick(1)]);
     model.run_ops(&[Op::Inject(0, Fault::PoweredOff), Op::Settle]);

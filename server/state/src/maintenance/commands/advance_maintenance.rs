@@ -15,7 +15,7 @@ use crate::{
     command::{Publication, RemovalStep},
     disruption::Disruption,
     limits,
-    maintenance::record::{Cycle, Position, Purpose, Stage, StageEntry, Step},
+    maintenance::record::{Cycle, Hold, Position, Purpose, Stage, StageEntry, Step},
     message::{Message, ToMessage, msg},
     record::{Cluster, JobKind, Node},
     state::Context,
@@ -310,15 +310,10 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
     }
     let (Some(cluster), Some(node)) = (state.clusters.get(cluster_id), state.nodes.get_mut(id)) else { return Ok(()) };
     let own = &mut node.maintenance;
-    let (request, stays) = (own.request.take(), purpose == Purpose::Drain || own.cycle.is_some());
+    let request = own.request.take();
     let (drain, now) = request.as_ref().map(|request| (request.drain.clone(), request.now)).unwrap_or_default();
-    if let Some(held) = own.cycle.as_mut().filter(|_| purpose == Purpose::Drain) {
-        // New Pods may have arrived, or other options may have left some.
-        (held.drain, held.now, held.drained_ms) = (drain.or(&held.drain), now, 0);
-        held.enter(Step::Draining, now_ms);
-    } else {
-        own.cycle = Some(Cycle { drain, now, stays, ..Cycle::new(purpose, Step::Draining, now_ms) });
-    }
+    let hold = (purpose == Purpose::Drain).then(|| Hold { since_ms: now_ms, drain: drain.clone() });
+    own.replace_cycle(Cycle { drain, now, hold, ..Cycle::new(purpose, Step::Draining, now_ms) });
     let required = (purpose == Purpose::Reboot && request.is_none()).then(msg::reboot_required);
     let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
     state.node_event(false, Reason::MaintenanceStarted, text, id);

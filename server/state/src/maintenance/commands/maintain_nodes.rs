@@ -76,6 +76,10 @@ impl NodeAction {
     }
 }
 
+fn is_rebooting(cycle: &Cycle) -> bool {
+    cycle.purpose == Purpose::Reboot && !cycle.is_ending()
+}
+
 impl MaintainNodes {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         for id in &self.nodes {
@@ -173,7 +177,11 @@ impl MaintainNodes {
             }
             _ if !node.has_joined() && own.cycle.is_none() => msg::node_not_joined(),
             NodeAction::Drain if is_queued(Purpose::Reboot) => msg::other_request_queued(&Purpose::Reboot),
-            NodeAction::Reboot if is_queued(Purpose::Drain) && self.undrained_reboot(state, &node.id).is_none() => {
+            NodeAction::Reboot
+                if is_queued(Purpose::Drain)
+                    && !own.cycle.as_ref().is_some_and(is_rebooting)
+                    && self.undrained_reboot(state, &node.id).is_none() =>
+            {
                 msg::other_request_queued(&Purpose::Drain)
             }
             NodeAction::Reboot if !is_known => msg::agent_too_old_to_reboot(),
@@ -202,7 +210,6 @@ impl MaintainNodes {
     fn apply_to_node(&self, node: &mut Node, upgrade: u64, now_ms: u64) {
         let (is_disconnected, is_control_plane) = (node.attached.is_none(), node.is_control_plane());
         let (own, now) = (&mut node.maintenance, self.now);
-        let is_rebooting = |cycle: &Cycle| cycle.purpose == Purpose::Reboot && !cycle.is_ending();
         if now || matches!(self.action, NodeAction::Uncordon | NodeAction::Skip) {
             own.cycle.iter_mut().filter(|cycle| cycle.is_ending()).for_each(|cycle| cycle.skip_verification(now_ms));
         }
@@ -210,8 +217,11 @@ impl MaintainNodes {
             |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now, skips_drain: false });
         match (self.action, &mut own.cycle) {
             (NodeAction::Drain, Some(cycle)) if cycle.is_active() && !cycle.is_ending() => {
-                (cycle.stays, cycle.drain) = (true, self.drain.or(&cycle.drain));
+                cycle.keep_cordon(&self.drain, now_ms);
+                cycle.drain = self.drain.or(&cycle.drain);
                 cycle.now |= now && cycle.purpose == Purpose::Drain;
+                // The drain of other work may leave Pods that this one must evict.
+                own.request = request(Purpose::Drain).filter(|_| cycle.purpose != Purpose::Drain);
             }
             (NodeAction::RestartKubelet, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
@@ -221,20 +231,9 @@ impl MaintainNodes {
             (NodeAction::Reboot, _) => own.request = request(Purpose::Reboot),
             (NodeAction::Retry, cycle) => cycle.iter_mut().for_each(|cycle| cycle.drain = self.drain.or(&cycle.drain)),
             (NodeAction::Uncordon, cycle) => {
-                let cycle = cycle.get_or_insert_with(|| Cycle::new(Purpose::Drain, Step::Held, now_ms));
-                let (was_at_work, was_draining) = (cycle.is_at_work(), cycle.step == Step::Draining);
-                // Prevent a reboot that the machine reports as required from starting again
-                // immediately.
-                own.rebooted_ms = if is_rebooting(cycle) { now_ms } else { own.rebooted_ms };
-                cycle.purpose = if cycle.step == Step::Uncordoning { cycle.purpose } else { Purpose::Drain };
-                cycle.enter(Step::Uncordoning, now_ms);
-                (cycle.verifies, own.request) = (false, None);
-                if was_at_work || was_draining {
-                    own.failure = None;
-                }
-                if was_at_work {
-                    node.withdraw_jobs(crate::record::Job::is_maintenance, msg::uncordoned(), now_ms);
-                }
+                cycle.get_or_insert_with(|| Cycle::new(Purpose::Drain, Step::Held, now_ms)).hold = None;
+                own.request = None;
+                node.stop_cycle(msg::uncordoned(), now_ms);
             }
             // Such a node is only in this command to skip its health gates.
             (NodeAction::Skip, _) if upgrade == 0 || is_control_plane => {}

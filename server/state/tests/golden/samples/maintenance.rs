@@ -111,7 +111,7 @@ pub(super) fn add_to(world: &mut World) {
     let (number, outcome, targets) =
         (world.state.last_operation, target.outcome.clone(), [("n1".into(), target)].into());
     all.push(Operation { number, kind: Kind::Reboot, targets, outcome, ..all[0].clone() });
-    let last = Cycle::new(Purpose::Reboot, Step::Uncordoning, world.now_ms);
+    let last = Cycle::new(Purpose::Drain, Step::Held, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
     (own.request, own.last) = (
         Some(MaintenanceRequest {

@@ -45,8 +45,7 @@ pub(super) fn apply(
     let Some(own) = state.nodes.get_mut(id).map(|node| &mut node.maintenance) else { return Ok(()) };
     let is_undrained = matches!(argument, JobArgument::Reboot { undrained: Some(_), .. });
     if is_undrained {
-        let stays = own.cycle.as_ref().is_some_and(|cycle| cycle.stays && !cycle.is_ending());
-        own.cycle = Some(Cycle { now: true, stays, ..Cycle::new(Purpose::Reboot, Step::Working, now_ms) });
+        own.replace_cycle(Cycle { now: true, ..Cycle::new(Purpose::Reboot, Step::Working, now_ms) });
         own.request = None;
     } else if is_of_cycle || kind.removes_node() {
         own.cycle.iter_mut().for_each(|cycle| cycle.enter(Step::Working, now_ms));
