@@ -21,7 +21,7 @@ use super::certs_secret::NAME as CERTIFICATES;
 use super::cluster_configuration::CONFIG_MAP;
 use super::discovery::{CLUSTER_INFO, CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPACE};
 use super::group::{BootstrapGroup, GroupError, Role};
-use super::rbac::KUBEADM_APPROVAL_BINDINGS;
+use super::rbac::{KUBEADM_APPROVAL_BINDINGS, RBAC, Scope, group_subject, named_rule, rule};
 use super::token_secret::NAMESPACE;
 use super::version::KubernetesVersion;
 
@@ -33,7 +33,6 @@ const NAME: &str = "muster:controller";
 /// The name of the admission policy and its binding. Unlike the names of RBAC objects, it may not
 /// contain a colon.
 const POLICY: &str = "muster-controller";
-const RBAC: &str = "rbac.authorization.k8s.io";
 /// The first Kubernetes minor version in which ValidatingAdmissionPolicy is generally available.
 const POLICIES_MINOR: u32 = 30;
 
@@ -88,13 +87,9 @@ impl FromStr for Subject {
 }
 
 impl Subject {
-    fn of_link() -> Self {
-        Self::Group(GROUP.to_owned())
-    }
-
     fn object(&self) -> Value {
         match self {
-            Self::Group(name) => json!({ "apiGroup": RBAC, "kind": "Group", "name": name }),
+            Self::Group(name) => group_subject(name),
             Self::User(name) => json!({ "apiGroup": RBAC, "kind": "User", "name": name }),
             Self::ServiceAccount(namespace, name) => {
                 json!({ "kind": "ServiceAccount", "namespace": namespace, "name": name })
@@ -121,28 +116,14 @@ impl Subject {
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
 pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> {
-    let takes_away = json!({
-        "apiGroups": [RBAC],
-        "resources": ["clusterrolebindings"],
-        "resourceNames": KUBEADM_APPROVAL_BINDINGS,
-        "verbs": ["get", "delete"],
-    });
-    // Reading these objects lets the link detect that they were changed.
-    let own_rbac = json!({
-        "apiGroups": [RBAC],
-        "resources": ["clusterroles", "clusterrolebindings", "roles", "rolebindings"],
-        "resourceNames": [NAME],
-        "verbs": ["get"],
-    });
-    let own_policy = json!({
-        "apiGroups": ["admissionregistration.k8s.io"],
-        "resources": ["validatingadmissionpolicies", "validatingadmissionpolicybindings"],
-        "resourceNames": [POLICY],
-        "verbs": ["get"],
-    });
-    Ok([takes_away, own_rbac, own_policy]
-        .into_iter()
-        .fold(objects_of(cluster, policies, &Subject::of_link())?, with_rule))
+    let policy_kinds = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
+    let extra_rules = vec![
+        named_rule(RBAC, &["clusterrolebindings"], &KUBEADM_APPROVAL_BINDINGS, &["get", "delete"]),
+        // Reading its own objects lets the link detect that they were changed.
+        named_rule(RBAC, &["clusterroles", "clusterrolebindings", "roles", "rolebindings"], &[NAME], &["get"]),
+        named_rule("admissionregistration.k8s.io", &policy_kinds, &[POLICY], &["get"]),
+    ];
+    objects_of(cluster, policies, &Subject::Group(GROUP.to_owned()), extra_rules)
 }
 
 /// Returns the RBAC objects that give Muster's leader access to an imported cluster. `subject` is
@@ -155,110 +136,51 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
 /// # Errors
 /// Returns a [`GroupError`] if the cluster name is not valid in a bootstrap group name.
 pub fn objects_for(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
-    let looks =
-        json!({ "apiGroups": [RBAC], "resources": ["clusterrolebindings", "rolebindings", "roles"], "verbs": ["get"] });
-    Ok(with_rule(objects_of(cluster, policies, subject)?, looks))
+    let extra_rules = vec![rule(RBAC, &["clusterrolebindings", "rolebindings", "roles"], &["get"])];
+    objects_of(cluster, policies, subject, extra_rules)
 }
 
-/// Adds `rule` to the ClusterRole in `objects`.
-fn with_rule(mut objects: Vec<Value>, rule: Value) -> Vec<Value> {
-    let role = objects.iter_mut().find(|object| object["kind"] == "ClusterRole");
-    if let Some(rules) = role.and_then(|role| role["rules"].as_array_mut()) {
-        rules.push(rule);
-    }
-    objects
-}
-
-fn objects_of(cluster: &str, policies: bool, subject: &Subject) -> Result<Vec<Value>, GroupError> {
-    let public = json!({ "name": NAME, "namespace": CLUSTER_INFO_NAMESPACE });
-    let mut objects = if policies { vec![policy(cluster, subject)?, policy_binding()] } else { Vec::new() };
+/// Builds the objects for `subject`, with `extra_rules` added to its ClusterRole.
+fn objects_of(
+    cluster: &str,
+    policies: bool,
+    subject: &Subject,
+    extra_rules: Vec<Value>,
+) -> Result<Vec<Value>, GroupError> {
+    let system_rules = [
+        rule("", &["secrets"], &["create", "update", "delete"]),
+        rule("coordination.k8s.io", &["leases"], &["get"]),
+        rule("discovery.k8s.io", &["endpointslices"], &["list"]),
+        named_rule("apps", &["deployments"], &["coredns"], &["get"]),
+        named_rule("", &["configmaps"], &["kubelet-config", "kube-proxy"], &["get"]),
+    ];
+    let public_rules = [
+        named_rule("", &["configmaps"], &[CLUSTER_INFO], &["get"]),
+        named_rule(RBAC, &["rolebindings"], &[CLUSTER_INFO_BINDING], &["delete"]),
+    ];
+    let grant = |scope: Scope, rules: &[Value]| [scope.role(NAME, rules), scope.binding(NAME, NAME, subject.object())];
     // Apply the policy before the permissions that it limits.
-    objects.extend(system_rights(subject));
-    objects.extend([
-        cluster_role(),
-        binding("ClusterRoleBinding", "ClusterRole", json!({ "name": NAME }), subject),
-        json!({
-            "apiVersion": format!("{RBAC}/v1"),
-            "kind": "Role",
-            "metadata": public.clone(),
-            "rules": [{
-                "apiGroups": [""],
-                "resources": ["configmaps"],
-                "resourceNames": [CLUSTER_INFO],
-                "verbs": ["get"],
-            }, {
-                "apiGroups": [RBAC],
-                "resources": ["rolebindings"],
-                "resourceNames": [CLUSTER_INFO_BINDING],
-                "verbs": ["delete"],
-            }],
-        }),
-        binding("RoleBinding", "Role", public, subject),
-    ]);
+    let mut objects = if policies { vec![policy(cluster, subject)?, policy_binding()] } else { Vec::new() };
+    objects.extend(grant(Scope::SYSTEM, &system_rules));
+    objects.extend(grant(Scope::Cluster, &[cluster_rules(), extra_rules].concat()));
+    objects.extend(grant(Scope::Namespace(CLUSTER_INFO_NAMESPACE), &public_rules));
     Ok(objects)
 }
 
-fn system_rights(subject: &Subject) -> [Value; 2] {
-    let named = json!({ "name": NAME, "namespace": NAMESPACE });
-    [
-        json!({
-            "apiVersion": format!("{RBAC}/v1"),
-            "kind": "Role",
-            "metadata": named.clone(),
-            "rules": [
-                { "apiGroups": [""], "resources": ["secrets"], "verbs": ["create", "update", "delete"] },
-                { "apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["get"] },
-                { "apiGroups": ["discovery.k8s.io"], "resources": ["endpointslices"], "verbs": ["list"] },
-                { "apiGroups": ["apps"], "resources": ["deployments"], "resourceNames": ["coredns"], "verbs": ["get"] },
-                {
-                    "apiGroups": [""],
-                    "resources": ["configmaps"],
-                    "resourceNames": ["kubelet-config", "kube-proxy"],
-                    "verbs": ["get"],
-                },
-            ],
-        }),
-        binding("RoleBinding", "Role", named, subject),
-    ]
-}
-
-fn cluster_role() -> Value {
+fn cluster_rules() -> Vec<Value> {
     const API: &str = "certificates.k8s.io";
-    json!({
-        "apiVersion": format!("{RBAC}/v1"),
-        "kind": "ClusterRole",
-        "metadata": { "name": NAME },
-        "rules": [
-            { "apiGroups": [""], "resources": ["nodes"], "verbs": ["get", "list", "watch", "patch", "delete"] },
-            { "apiGroups": [""], "resources": ["pods"], "verbs": ["list", "delete"] },
-            { "apiGroups": [""], "resources": ["namespaces"], "resourceNames": [NAMESPACE], "verbs": ["list"] },
-            { "apiGroups": ["apps"], "resources": ["daemonsets"], "verbs": ["get"] },
-            { "apiGroups": [""], "resources": ["pods/eviction"], "verbs": ["create"] },
-            { "apiGroups": [""], "resources": ["configmaps"], "resourceNames": [CONFIG_MAP], "verbs": ["get"] },
-            {
-                "apiGroups": [API],
-                "resources": ["certificatesigningrequests"],
-                "verbs": ["get", "list", "watch"],
-            },
-            { "apiGroups": [API], "resources": ["certificatesigningrequests/approval"], "verbs": ["update"] },
-            {
-                "apiGroups": [API],
-                "resources": ["signers"],
-                "resourceNames": ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"],
-                "verbs": ["approve"],
-            },
-        ],
-    })
-}
-
-fn binding(kind: &str, role: &str, metadata: Value, subject: &Subject) -> Value {
-    json!({
-        "apiVersion": format!("{RBAC}/v1"),
-        "kind": kind,
-        "metadata": metadata,
-        "roleRef": { "apiGroup": RBAC, "kind": role, "name": NAME },
-        "subjects": [subject.object()],
-    })
+    let signers = ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
+    vec![
+        rule("", &["nodes"], &["get", "list", "watch", "patch", "delete"]),
+        rule("", &["pods"], &["list", "delete"]),
+        named_rule("", &["namespaces"], &[NAMESPACE], &["list"]),
+        rule("apps", &["daemonsets"], &["get"]),
+        rule("", &["pods/eviction"], &["create"]),
+        named_rule("", &["configmaps"], &[CONFIG_MAP], &["get"]),
+        rule(API, &["certificatesigningrequests"], &["get", "list", "watch"]),
+        rule(API, &["certificatesigningrequests/approval"], &["update"]),
+        named_rule(API, &["signers"], &signers, &["approve"]),
+    ]
 }
 
 /// Builds the admission policy that restricts which Secrets Muster's leader may write. Depending on

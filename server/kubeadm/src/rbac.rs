@@ -16,8 +16,6 @@ use super::certs_secret;
 use super::group::{BootstrapGroup, GroupError, Role};
 use super::token_secret::NAMESPACE;
 
-const API_GROUP: &str = "rbac.authorization.k8s.io";
-
 /// The ClusterRole that enables automatic approval of client CSRs from joining nodes.
 const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningrequests:nodeclient";
 
@@ -25,17 +23,20 @@ const AUTO_APPROVAL: &str = "system:certificates.k8s.io:certificatesigningreques
 /// Apply them after `kubeadm init`.
 pub fn bindings(cluster: &str, role: Role, approval: CsrApproval) -> Result<Vec<Value>, GroupError> {
     let group = BootstrapGroup::for_cluster_role(cluster, role)?;
+    let bind = |scope: Scope, purpose: &str, granted: &str| {
+        scope.binding(&format!("muster:{role}:{purpose}"), granted, group_subject(group.as_str()))
+    };
     let mut bindings = vec![
-        cluster_binding(role, &group, "kubelet-bootstrap", "system:node-bootstrapper"),
-        cluster_binding(role, &group, "get-nodes", "kubeadm:get-nodes"),
-        system_binding(role, &group, "kubeadm-config", "kubeadm:nodes-kubeadm-config"),
-        system_binding(role, &group, "kubelet-config", "kubeadm:kubelet-config"),
+        bind(Scope::Cluster, "kubelet-bootstrap", "system:node-bootstrapper"),
+        bind(Scope::Cluster, "get-nodes", "kubeadm:get-nodes"),
+        bind(Scope::SYSTEM, "kubeadm-config", "kubeadm:nodes-kubeadm-config"),
+        bind(Scope::SYSTEM, "kubelet-config", "kubeadm:kubelet-config"),
     ];
     if role == Role::ControlPlane {
-        bindings.push(system_binding(role, &group, "kubeadm-certs", CERTIFICATES_ROLE));
+        bindings.push(bind(Scope::SYSTEM, "kubeadm-certs", CERTIFICATES_ROLE));
     }
     if approval == CsrApproval::Auto {
-        bindings.push(cluster_binding(role, &group, AUTO_APPROVAL_NAME, AUTO_APPROVAL));
+        bindings.push(bind(Scope::Cluster, AUTO_APPROVAL_NAME, AUTO_APPROVAL));
     }
     Ok(bindings)
 }
@@ -69,13 +70,7 @@ const RENEWALS_ROLE: &str = "system:certificates.k8s.io:certificatesigningreques
 /// Returns kubeadm's binding that automatically approves renewals of kubelet client certificates.
 #[must_use]
 pub fn renewals_binding() -> Value {
-    json!({
-        "apiVersion": format!("{API_GROUP}/v1"),
-        "kind": "ClusterRoleBinding",
-        "metadata": { "name": RENEWALS },
-        "roleRef": { "apiGroup": API_GROUP, "kind": "ClusterRole", "name": RENEWALS_ROLE },
-        "subjects": [{ "apiGroup": API_GROUP, "kind": "Group", "name": "system:nodes" }],
-    })
+    Scope::Cluster.binding(RENEWALS, RENEWALS_ROLE, group_subject("system:nodes"))
 }
 
 /// Returns the kubectl command that creates the binding for auto-approving kubelet certificate
@@ -88,42 +83,62 @@ pub fn renewals_command() -> String {
 /// Returns the Role that grants read access to `kubeadm-certs`, as kubeadm creates it when it
 /// uploads that Secret (kubeadm cmd/phases/copycerts).
 fn certificates_role() -> Value {
-    json!({
-        "apiVersion": format!("{API_GROUP}/v1"),
-        "kind": "Role",
-        "metadata": { "name": CERTIFICATES_ROLE, "namespace": NAMESPACE },
-        "rules": [{ "apiGroups": [""], "resources": ["secrets"], "resourceNames": [certs_secret::NAME], "verbs": ["get"] }],
-    })
+    Scope::SYSTEM.role(CERTIFICATES_ROLE, &[named_rule("", &["secrets"], &[certs_secret::NAME], &["get"])])
 }
 
 const CERTIFICATES_ROLE: &str = "kubeadm:kubeadm-certs";
 
-fn object_name(role: Role, purpose: &str) -> String {
-    format!("muster:{role}:{purpose}")
+/// The API group of roles and bindings.
+pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
+
+/// The part of a cluster in which a role or binding applies.
+#[derive(Clone, Copy)]
+pub(crate) enum Scope {
+    Cluster,
+    Namespace(&'static str),
 }
 
-fn cluster_binding(role: Role, group: &BootstrapGroup, purpose: &str, cluster_role: &str) -> Value {
-    json!({
-        "apiVersion": format!("{API_GROUP}/v1"),
-        "kind": "ClusterRoleBinding",
-        "metadata": { "name": object_name(role, purpose) },
-        "roleRef": { "apiGroup": API_GROUP, "kind": "ClusterRole", "name": cluster_role },
-        "subjects": subjects(group),
-    })
+impl Scope {
+    pub(crate) const SYSTEM: Self = Self::Namespace(NAMESPACE);
+
+    /// Builds a ClusterRole or Role.
+    pub(crate) fn role(self, name: &str, rules: &[Value]) -> Value {
+        let (kind, metadata) = self.role_kind_and_metadata(name);
+        json!({ "apiVersion": format!("{RBAC}/v1"), "kind": kind, "metadata": metadata, "rules": rules })
+    }
+
+    /// Builds a binding that grants `subject` a role of the same scope.
+    pub(crate) fn binding(self, name: &str, role: &str, subject: Value) -> Value {
+        let (kind, metadata) = self.role_kind_and_metadata(name);
+        json!({
+            "apiVersion": format!("{RBAC}/v1"),
+            "kind": format!("{kind}Binding"),
+            "metadata": metadata,
+            "roleRef": { "apiGroup": RBAC, "kind": kind, "name": role },
+            "subjects": [subject],
+        })
+    }
+
+    fn role_kind_and_metadata(self, name: &str) -> (&'static str, Value) {
+        match self {
+            Self::Cluster => ("ClusterRole", json!({ "name": name })),
+            Self::Namespace(namespace) => ("Role", json!({ "name": name, "namespace": namespace })),
+        }
+    }
 }
 
-fn system_binding(role: Role, group: &BootstrapGroup, purpose: &str, namespaced_role: &str) -> Value {
-    json!({
-        "apiVersion": format!("{API_GROUP}/v1"),
-        "kind": "RoleBinding",
-        "metadata": { "name": object_name(role, purpose), "namespace": NAMESPACE },
-        "roleRef": { "apiGroup": API_GROUP, "kind": "Role", "name": namespaced_role },
-        "subjects": subjects(group),
-    })
+pub(crate) fn group_subject(name: &str) -> Value {
+    json!({ "apiGroup": RBAC, "kind": "Group", "name": name })
 }
 
-fn subjects(group: &BootstrapGroup) -> Value {
-    json!([{ "apiGroup": API_GROUP, "kind": "Group", "name": group.as_str() }])
+/// Builds a rule that applies to all objects of `resources`.
+pub(crate) fn rule(api_group: &str, resources: &[&str], verbs: &[&str]) -> Value {
+    json!({ "apiGroups": [api_group], "resources": resources, "verbs": verbs })
+}
+
+/// Builds a rule that applies only to the objects called `names`.
+pub(crate) fn named_rule(api_group: &str, resources: &[&str], names: &[&str], verbs: &[&str]) -> Value {
+    json!({ "apiGroups": [api_group], "resources": resources, "resourceNames": names, "verbs": verbs })
 }
 
 #[cfg(test)]

@@ -5,9 +5,9 @@
 //! the only way to revoke access. Muster never uses `system:masters`, because that group has no
 //! binding to delete.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-const RBAC: &str = "rbac.authorization.k8s.io";
+use crate::rbac::{Scope, group_subject};
 
 /// A Kubernetes group for Muster users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,15 +33,7 @@ pub fn user(user: &str) -> String {
 /// Returns the ClusterRoleBindings of the administrator and viewer groups.
 #[must_use]
 pub fn bindings() -> Vec<Value> {
-    let binding = |Group { name, cluster_role }| {
-        json!({
-            "apiVersion": format!("{RBAC}/v1"),
-            "kind": "ClusterRoleBinding",
-            "metadata": { "name": name },
-            "roleRef": { "apiGroup": RBAC, "kind": "ClusterRole", "name": cluster_role },
-            "subjects": [{ "apiGroup": RBAC, "kind": "Group", "name": name }],
-        })
-    };
+    let binding = |Group { name, cluster_role }| Scope::Cluster.binding(name, cluster_role, group_subject(name));
     [ADMINISTRATORS, VIEWERS].map(binding).into()
 }
 
