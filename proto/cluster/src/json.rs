@@ -40,16 +40,7 @@ impl ClusterSpec {
     }
 }
 
-/// Parses JSON that a newer version may have written, ignoring unknown fields at any depth.
-///
-/// # Errors
-/// Fails if `text` is not JSON or a known field has the wrong type.
-pub fn from_newer<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
-    // Try the strict parser first: usually all fields are known, and it is much cheaper.
-    serde_json::from_str(text).or_else(|_| from_newer_value(serde_json::from_str(text)?))
-}
-
-/// Converts a value that a newer version may have written, as [`from_newer`] does for text.
+/// Converts a value that a newer version may have written, ignoring unknown fields at any depth.
 ///
 /// # Errors
 /// Fails if a known field has the wrong type.
@@ -182,6 +173,6 @@ mod tests {
         newer["kubernetes"]["flavour"] = json!({ "deep": [1] });
         newer["pools"][0]["nodes"][0]["flavour"] = 3.into();
         assert!(ClusterSpec::from_json(&newer.to_string()).is_err());
-        assert_eq!(from_newer::<ClusterSpec>(&newer.to_string()).unwrap().to_json(), whole());
+        assert_eq!(from_newer_value::<ClusterSpec>(newer).unwrap().to_json(), whole());
     }
 }

@@ -169,6 +169,33 @@ fn is_ipv6_network(text: &str) -> Option<bool> {
     (bits <= most).then_some(address.is_ipv6())
 }
 
+/// The maximum length of a label name or value.
+const LABEL_WORD_MAX: usize = 63;
+
+/// Checks whether `text` is a valid label or taint key: a name with an optional DNS prefix.
+#[must_use]
+pub fn is_label_key(text: &str) -> bool {
+    match text.rsplit_once('/') {
+        Some((prefix, name)) => check_subdomain(prefix).is_ok() && is_label_word(name),
+        None => is_label_word(text),
+    }
+}
+
+/// Checks whether `text` is a valid label or taint value.
+#[must_use]
+pub fn is_label_value(text: &str) -> bool {
+    text.is_empty() || is_label_word(text)
+}
+
+fn is_label_word(text: &str) -> bool {
+    let is_edge = |end: Option<u8>| end.is_some_and(|end| end.is_ascii_alphanumeric());
+    let allowed = |c: u8| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_' | b'.');
+    text.len() <= LABEL_WORD_MAX
+        && is_edge(text.bytes().next())
+        && is_edge(text.bytes().last())
+        && text.bytes().all(allowed)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,13 +3,14 @@
 use muster_cluster::{
     Certificates, ClusterSpec, KubeadmFields, Pool, Role,
     check::{Fault, Faults},
+    names,
 };
 use serde_json::{Value, json};
 
 use crate::{
     config::{Taint, external_etcd_files, validate_extra},
     endpoint::Endpoint,
-    labels, spec_secrets, subnets,
+    spec_secrets, subnets,
     version::KubernetesVersion,
 };
 
@@ -77,25 +78,9 @@ pub fn check_endpoint(endpoint: &str) -> Result<(), String> {
 pub fn kubelet_fields(spec: &ClusterSpec, pool: &Pool) -> Value {
     let mut fields = spec.kubeadm.kubelet.clone();
     if pool.kubelet.is_object() {
-        merge_patch(&mut fields, &pool.kubelet);
+        json_patch::merge(&mut fields, &pool.kubelet);
     }
     fields
-}
-
-/// Applies a JSON merge patch (RFC 7386).
-fn merge_patch(target: &mut Value, patch: &Value) {
-    let Some(patch) = patch.as_object() else { return patch.clone_into(target) };
-    if !target.is_object() {
-        *target = json!({});
-    }
-    let Some(fields) = target.as_object_mut() else { return };
-    for (name, value) in patch {
-        if value.is_null() {
-            fields.remove(name);
-        } else {
-            merge_patch(fields.entry(name).or_insert(Value::Null), value);
-        }
-    }
 }
 
 fn check_pool_kubelet(version: &KubernetesVersion, pool: &Pool, field: &str, faults: &mut Faults) {
@@ -105,7 +90,7 @@ fn check_pool_kubelet(version: &KubernetesVersion, pool: &Pool, field: &str, fau
     }
     // Applying the patch drops its nulls, which only remove the cluster's values.
     let mut own = KubeadmFields::default();
-    merge_patch(&mut own.kubelet, &pool.kubelet);
+    json_patch::merge(&mut own.kubelet, &pool.kubelet);
     for problem in validate_extra(version, &own).err().into_iter().flat_map(|problems| problems.0) {
         faults.add(&format!("{field}.{}", problem.path), problem.reason);
     }
@@ -115,7 +100,7 @@ fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults)
     for (key, value) in &pool.labels {
         // Labels are joined with commas on the kubelet's command line, so an invalid one could
         // inject others.
-        if !labels::is_key(key) || !labels::is_value(value) {
+        if !names::is_label_key(key) || !names::is_label_value(value) {
             faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is not a valid Kubernetes label"));
         }
     }

@@ -25,8 +25,8 @@ pub use extra::{
 };
 pub use init::render_init;
 pub use inputs::{
-    DEFAULT_CERTIFICATES_DIR, Discovery, ImagePullPolicy, InitInputs, InitToken, JoinControlPlane, JoinInputs,
-    LocalApi, MAX_INIT_TOKENS, Networking, NodeInputs, Taint, Taints, Timeouts,
+    DEFAULT_CERTIFICATES_DIR, Discovery, InitInputs, InitToken, JoinControlPlane, JoinInputs, LocalApi,
+    MAX_INIT_TOKENS, Networking, NodeInputs, Taint, Taints,
 };
 pub use join::{render_join, render_join_command};
 pub use taint::TaintError;
@@ -38,8 +38,6 @@ use muster_secrets::seal::SecretText;
 pub struct Rendered {
     /// The YAML documents, secrets included.
     pub file: SecretText,
-    /// The same documents with Muster's tokens and keys redacted, for display.
-    pub masked: String,
     /// The kubeadm phases that Muster or the cluster file skips. A caller that passes
     /// `--skip-phases` must include all of them, because the flag overrides the list in the
     /// configuration file. A `v1beta2` file has no such list.

@@ -51,11 +51,6 @@ impl BootstrapGroup {
         Self::parse(&format!("{PREFIX}muster:{cluster}:{role}"))
     }
 
-    /// Returns kubeadm's default group for bootstrap tokens.
-    pub fn kubeadm_default() -> Self {
-        Self(KUBEADM_DEFAULT.to_owned())
-    }
-
     /// Returns the group name.
     pub fn as_str(&self) -> &str {
         &self.0
@@ -82,7 +77,7 @@ mod tests {
 
     #[test]
     fn kubeadm_default_group_is_valid() {
-        assert_eq!(BootstrapGroup::parse(KUBEADM_DEFAULT).unwrap(), BootstrapGroup::kubeadm_default());
+        assert_eq!(BootstrapGroup::parse(KUBEADM_DEFAULT).unwrap().as_str(), KUBEADM_DEFAULT);
     }
 
     #[test]

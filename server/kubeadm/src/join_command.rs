@@ -33,20 +33,11 @@ pub enum DiscoveryMethod<'a> {
     Token {
         /// The API server endpoint.
         endpoint: &'a Endpoint,
-        /// How to verify the cluster's CA during token discovery.
-        trust: Trust<'a>,
+        /// The public key pins that verify the cluster's CA.
+        pins: &'a [Pin],
     },
     /// Discovery through a file downloaded over HTTPS.
     Https(Https<'a>),
-}
-
-/// The CA verification mode for token discovery.
-#[derive(Debug, Clone, Copy)]
-pub enum Trust<'a> {
-    /// Verify the CA against public key pins.
-    Pins(&'a [Pin]),
-    /// Trust any server at the endpoint. Used only if the user explicitly requests it.
-    Unverified,
 }
 
 /// The location of a discovery file that is served over HTTPS.
@@ -64,8 +55,7 @@ pub struct Https<'a> {
     pub embedded: bool,
 }
 
-/// The error returned when token discovery has no CA pin and verification was not explicitly
-/// disabled.
+/// The error returned when token discovery has no CA pin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a join command without a CA pin would trust any server at the endpoint")]
 pub struct NoPins;
@@ -74,7 +64,12 @@ impl JoinCommand<'_> {
     /// Renders the command for pasting into a shell, without a trailing newline.
     pub fn render(&self) -> Result<SecretText, NoPins> {
         let mut line = match self.discovery {
-            DiscoveryMethod::Token { endpoint, trust } => self.by_token(endpoint, trust)?,
+            DiscoveryMethod::Token { pins: [], .. } => return Err(NoPins),
+            DiscoveryMethod::Token { endpoint, pins } => {
+                let mut line = format!("kubeadm join {endpoint} --token {}", self.token.expose().expose());
+                line.extend(pins.iter().map(|pin| format!(" --discovery-token-ca-cert-hash {pin}")));
+                line
+            }
             DiscoveryMethod::Https(https) => self.by_https(https),
         };
         if let Some(key) = self.control_plane {
@@ -89,20 +84,6 @@ impl JoinCommand<'_> {
             line.push_str(name);
         }
         Ok(SecretText::from(line))
-    }
-
-    fn by_token(&self, endpoint: &Endpoint, trust: Trust<'_>) -> Result<String, NoPins> {
-        let mut line = format!("kubeadm join {endpoint} --token {}", self.token.expose().expose());
-        match trust {
-            Trust::Pins([]) => return Err(NoPins),
-            Trust::Pins(pins) => {
-                for pin in pins {
-                    line.push_str(&format!(" --discovery-token-ca-cert-hash {pin}"));
-                }
-            }
-            Trust::Unverified => line.push_str(" --discovery-token-unsafe-skip-ca-verification"),
-        }
-        Ok(line)
     }
 
     /// Renders a POSIX shell command that runs `kubeadm join` with an HTTPS discovery file.
@@ -144,7 +125,7 @@ mod tests {
         let line = JoinCommand {
             discovery: DiscoveryMethod::Token {
                 endpoint: &"127.0.0.1:26443".parse().unwrap(),
-                trust: Trust::Pins(&pins_of_pem(&bundle).unwrap()),
+                pins: &pins_of_pem(&bundle).unwrap(),
             },
             token: &token("nofzpx.ntlkkfmwuuyqbmlr"),
             control_plane: None,
@@ -162,7 +143,7 @@ mod tests {
         let line = JoinCommand {
             discovery: DiscoveryMethod::Token {
                 endpoint: &words[2].parse().unwrap(),
-                trust: Trust::Pins(&pins_of_pem(&testing::bytes("cluster-rsa/pki/ca.crt")).unwrap()),
+                pins: &pins_of_pem(&testing::bytes("cluster-rsa/pki/ca.crt")).unwrap(),
             },
             token: &token(words[4]),
             control_plane: Some(&CertificateKey::parse(words[9]).unwrap()),
@@ -179,20 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn join_command_requires_a_ca_hash_unless_ca_verification_is_disabled() {
+    fn join_command_requires_a_ca_hash() {
         let endpoint = "k8s.prod:6443".parse().unwrap();
         let token = token("abcdef.0123456789abcdef");
-        let line = |trust| {
-            let discovery = DiscoveryMethod::Token { endpoint: &endpoint, trust };
-            JoinCommand { discovery, token: &token, control_plane: None, api_port: None, node_name: Some("w1") }
-                .render()
-        };
-        assert_eq!(line(Trust::Pins(&[])).unwrap_err(), NoPins);
-        assert_eq!(
-            line(Trust::Unverified).unwrap().expose(),
-            "kubeadm join k8s.prod:6443 --token abcdef.0123456789abcdef --discovery-token-unsafe-skip-ca-verification \
-             --node-name w1"
-        );
+        let discovery = DiscoveryMethod::Token { endpoint: &endpoint, pins: &[] };
+        let line = JoinCommand { discovery, token: &token, control_plane: None, api_port: None, node_name: Some("w1") };
+        assert_eq!(line.render().unwrap_err(), NoPins);
     }
 
     const URL: &str = "https://boot.prod:9447/discovery/v1/clusters/prod";

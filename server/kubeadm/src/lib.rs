@@ -8,7 +8,7 @@
 //!
 //! # Modules
 //!
-//! - Basic values: `token`, `group`, `certificate_key`, `pin`, `endpoint`, `version` and `labels`.
+//! - Basic values: `token`, `group`, `certificate_key`, `pin`, `endpoint` and `version`.
 //! - Kubernetes objects built from them: `token_secret`, `certs_secret`, `discovery`, `jws`, `rbac`
 //!   and `link_rbac`.
 //! - Configuration files: `config` renders them, and `kubeadm_file` converts an existing one into a
@@ -48,7 +48,6 @@ pub mod import_compatibility;
 pub mod join_command;
 pub mod jws;
 pub mod kubeadm_file;
-pub mod labels;
 pub mod live_document;
 pub mod manifests;
 mod node_specific_flags;

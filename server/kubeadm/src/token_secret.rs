@@ -70,11 +70,8 @@ impl TokenSecret {
         let mut put = |key: &str, value: &str| data.insert(key.to_owned(), STANDARD.encode(value).into());
         put("token-id", token.id());
         put("token-secret", token.expose_secret());
-        if self.usages.signing {
-            put("usage-bootstrap-signing", "true");
-        }
-        if self.usages.authentication {
-            put("usage-bootstrap-authentication", "true");
+        for usage in self.usages.names() {
+            put(&format!("usage-bootstrap-{usage}"), "true");
         }
         if !self.groups.is_empty() {
             let groups: Vec<&str> = self.groups.iter().map(BootstrapGroup::as_str).collect();
@@ -126,7 +123,7 @@ mod tests {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages::BOTH,
-            groups: vec![BootstrapGroup::kubeadm_default()],
+            groups: vec![BootstrapGroup::parse(crate::group::KUBEADM_DEFAULT).unwrap()],
             expires: Some("2026-11-23T02:40:23.7Z".parse().unwrap()),
             description: None,
         };
@@ -156,7 +153,7 @@ mod tests {
         let token = BootstrapToken::parse("abcdef.0123456789abcdef").unwrap();
         let secret = TokenSecret {
             usages: Usages { signing: true, authentication: false },
-            groups: vec![BootstrapGroup::kubeadm_default()],
+            groups: vec![BootstrapGroup::parse(crate::group::KUBEADM_DEFAULT).unwrap()],
             expires: None,
             description: None,
         };

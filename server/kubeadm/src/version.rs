@@ -124,11 +124,6 @@ impl KubernetesVersion {
         self.minor > NEWEST_MINOR
     }
 
-    /// Returns the patch version, such as 2 for `v1.36.2`.
-    pub fn patch(&self) -> u32 {
-        self.patch
-    }
-
     /// Checks whether both versions have the same minor and patch numbers. Pre-release and build
     /// suffixes are ignored, because a vendor's binaries and image tags often have different
     /// suffixes (such as `-eks-1-34-7`) for the same release.

@@ -19,10 +19,10 @@ fn json_uses_camel_case_and_omits_empty_fields() {
 fn unknown_json_fields_from_a_newer_agent_are_ignored() {
     let reported =
         r#"{"kernel":"6.1","tpm":{"version":[2,0]},"findings":[{"check":"Swap","fatal":true,"lines":["a"]}]}"#;
-    let report: Preflight = crate::json::from_newer(reported).unwrap();
+    let report: Preflight = crate::json::from_newer_value(reported.parse().unwrap()).unwrap();
     assert_eq!((report.kernel.as_str(), report.passes()), ("6.1", false));
     assert!(serde_json::from_str::<Preflight>(reported).is_err());
-    assert!(crate::json::from_newer::<Facts>(r#"{"uuid":7}"#).is_err());
+    assert!(crate::json::from_newer_value::<Facts>(serde_json::json!({ "uuid": 7 })).is_err());
 }
 
 #[test]

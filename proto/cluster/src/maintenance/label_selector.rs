@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::names::check_subdomain;
+use crate::names::{is_label_key, is_label_value};
 
 /// The maximum length of a selector, which is stored with each node that it applies to.
 const BYTES_MAX: usize = 512;
-/// The maximum length of a label's name or value in Kubernetes.
-const WORD_MAX: usize = 63;
 
 /// A valid label selector, such as `app=web,tier in (a,b),!canary`. The empty selector matches every
 /// object.
@@ -38,21 +36,9 @@ impl<'a> Requirement<'a> {
             (text.strip_prefix('!').unwrap_or(text), None, text.starts_with('!'))
         };
         let key = key.trim();
-        let is_key = match key.split_once('/') {
-            Some((prefix, name)) => check_subdomain(prefix).is_ok() && is_word(name),
-            None => is_word(key),
-        };
-        let has_valid_values = values.iter().flatten().all(|value| value.is_empty() || is_word(value));
-        (is_key && has_valid_values).then_some(Self { key, values, is_negated })
+        let has_valid_values = values.iter().flatten().all(|value| is_label_value(value));
+        (is_label_key(key) && has_valid_values).then_some(Self { key, values, is_negated })
     }
-}
-
-fn is_word(text: &str) -> bool {
-    let is_alphanumeric = |ch: char| ch.is_ascii_alphanumeric();
-    text.len() <= WORD_MAX
-        && text.starts_with(is_alphanumeric)
-        && text.ends_with(is_alphanumeric)
-        && text.chars().all(|ch| is_alphanumeric(ch) || "-_.".contains(ch))
 }
 
 fn requirements(text: &str) -> Option<Vec<Requirement<'_>>> {

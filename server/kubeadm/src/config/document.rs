@@ -9,9 +9,6 @@ use super::schema::Field;
 use super::{ConfigError, Rendered, merge};
 use crate::version::ConfigApi;
 
-/// The placeholder for secrets in the redacted copy of a file.
-const MASK: &str = "[redacted]";
-
 /// A YAML document under construction.
 pub(super) struct Document {
     pub(super) tree: Map<String, Value>,
@@ -62,19 +59,10 @@ pub(super) fn finalize_skip_phases(tree: &mut Map<String, Value>, api: ConfigApi
     names
 }
 
-/// Serializes the documents as one file, along with a copy in which all `secrets` are redacted.
-pub(super) fn write(
-    documents: Vec<Map<String, Value>>,
-    skip_phases: Vec<String>,
-    secrets: &[SecretText],
-) -> Result<Rendered, ConfigError> {
-    let mut texts = Vec::with_capacity(documents.len());
-    for tree in documents {
-        texts.push(yaml(&tree)?);
-    }
-    let file = SecretText::from(texts.join("---\n"));
-    let masked = secrets.iter().fold(file.expose().to_owned(), |text, secret| text.replace(secret.expose(), MASK));
-    Ok(Rendered { file, masked, skip_phases })
+/// Serializes the documents as one file.
+pub(super) fn write(documents: Vec<Map<String, Value>>, skip_phases: Vec<String>) -> Result<Rendered, ConfigError> {
+    let texts: Vec<String> = documents.iter().map(yaml).collect::<Result<_, _>>()?;
+    Ok(Rendered { file: SecretText::from(texts.join("---\n")), skip_phases })
 }
 
 /// Serializes `tree` as YAML, with each value on one line. Quotes strings such as `yes`, which

@@ -8,7 +8,7 @@ use muster_cluster::names;
 
 use super::extra::check;
 use super::inputs::{InitInputs, InitToken, MAX_INIT_TOKENS, Networking};
-use super::join::{local_api, node_registration, require_absolute, timeouts};
+use super::join::{local_api, node_registration, require_absolute};
 use super::{ConfigError, Rendered, schema};
 use crate::group::BootstrapGroup;
 use crate::version::ConfigApi;
@@ -45,9 +45,7 @@ pub(super) fn render_for(api: ConfigApi, inputs: &InitInputs) -> Result<Rendered
             documents.push(document.finish(extra, api)?);
         }
     }
-    let tokens = inputs.tokens.iter().map(|token| token.token.expose());
-    let keys = inputs.certificate_key.iter().map(|key| key.expose());
-    write(documents, skip_phases, &tokens.chain(keys).collect::<Vec<_>>())
+    write(documents, skip_phases)
 }
 
 fn init_document(api: ConfigApi, inputs: &InitInputs) -> Result<Document, ConfigError> {
@@ -60,13 +58,10 @@ fn init_document(api: ConfigApi, inputs: &InitInputs) -> Result<Document, Config
         let tokens: Vec<Value> = inputs.tokens.iter().map(bootstrap_token).collect::<Result<_, _>>()?;
         init.set("bootstrapTokens", Value::from(tokens));
     }
-    init.set("nodeRegistration", node_registration(api, &inputs.node)?);
+    init.set("nodeRegistration", node_registration(&inputs.node)?);
     init.set("localAPIEndpoint", local_api(&inputs.local_api));
     init.set("certificateKey", inputs.certificate_key.as_ref().map(|key| key.expose().expose().into()));
     init.set("skipPhases", json!(inputs.skip_phases));
-    if api >= ConfigApi::V1Beta4 {
-        init.set("timeouts", timeouts(&inputs.timeouts));
-    }
     Ok(init)
 }
 
@@ -94,8 +89,6 @@ fn cluster_document(api: ConfigApi, inputs: &InitInputs) -> Result<Document, Con
     cluster.set("networking", networking(&inputs.networking)?);
     if api >= ConfigApi::V1Beta4 {
         cluster.set("encryptionAlgorithm", Value::from(inputs.key_algorithm.word()));
-    } else if let Some(limit) = inputs.timeouts.control_plane_component_health_check {
-        cluster.set("apiServer", json!({ "timeoutForControlPlane": go_duration(limit) }));
     }
     Ok(cluster)
 }

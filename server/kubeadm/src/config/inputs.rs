@@ -48,8 +48,6 @@ pub struct InitInputs {
     pub certificate_key: Option<CertificateKey>,
     /// The `kubeadm init` phases to skip, in addition to those listed in the cluster file.
     pub skip_phases: Vec<String>,
-    /// kubeadm's timeouts.
-    pub timeouts: Timeouts,
     /// The kubeadm fields of the cluster file.
     pub extra: KubeadmFields,
 }
@@ -71,10 +69,8 @@ pub struct JoinInputs {
     /// The absolute path of the certificates directory. The CA certificate is written to `ca.crt`
     /// in it.
     pub certificates_dir: String,
-    /// The `kubeadm join` phases to skip, in addition to those listed in the cluster file.
-    pub skip_phases: Vec<String>,
-    /// kubeadm's timeouts.
-    pub timeouts: Timeouts,
+    /// The timeout for cluster discovery. If `None`, kubeadm uses 5 min.
+    pub discovery_timeout: Option<Duration>,
     /// The kubeadm fields of the cluster file.
     pub extra: KubeadmFields,
 }
@@ -124,10 +120,6 @@ pub struct NodeInputs {
     /// Kubelet flags for this node, such as `provider-id` and `node-labels`, without leading
     /// dashes.
     pub kubelet_args: Vec<(String, String)>,
-    /// Preflight errors to ignore.
-    pub ignore_preflight_errors: Vec<String>,
-    /// The image pull policy. Omitted for `v1beta2`, which has no such field.
-    pub image_pull_policy: Option<ImagePullPolicy>,
 }
 
 /// The taints that a Node registers with.
@@ -148,28 +140,6 @@ pub struct Taint {
     pub value: Option<String>,
     /// The taint effect: `NoSchedule`, `PreferNoSchedule` or `NoExecute`.
     pub effect: String,
-}
-
-/// kubeadm's image pull policy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ImagePullPolicy {
-    /// Always pull images.
-    Always,
-    /// Pull only missing images. This is kubeadm's default.
-    IfNotPresent,
-    /// Never pull images. They must already be present.
-    Never,
-}
-
-impl ImagePullPolicy {
-    /// Returns the policy's name in kubeadm configuration.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Always => "Always",
-            Self::IfNotPresent => "IfNotPresent",
-            Self::Never => "Never",
-        }
-    }
 }
 
 /// The address and port of a control-plane node's own API server.
@@ -208,27 +178,4 @@ pub struct InitToken {
     pub groups: Vec<BootstrapGroup>,
     /// A human-readable description.
     pub description: Option<String>,
-}
-
-/// The timeouts in a kubeadm configuration. A field that is `None` uses kubeadm's default.
-///
-/// kubeadm APIs before `v1beta4` support only `discovery` and
-/// `control_plane_component_health_check`.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Timeouts {
-    /// Timeout for a control-plane component to become healthy (default: 4 min).
-    pub control_plane_component_health_check: Option<Duration>,
-    /// Timeout for the kubelet to become healthy (default: 4 min).
-    pub kubelet_health_check: Option<Duration>,
-    /// Timeout for one Kubernetes API call, including retries (default: 1 min).
-    pub kubernetes_api_call: Option<Duration>,
-    /// Timeout for one etcd call, including retries (default: 2 min). This includes waiting until
-    /// etcd accepts another learner.
-    pub etcd_api_call: Option<Duration>,
-    /// Timeout for the kubelet to obtain its certificate, including approval (default: 5 min).
-    pub tls_bootstrap: Option<Duration>,
-    /// Timeout for cluster discovery (default: 5 min).
-    pub discovery: Option<Duration>,
-    /// Timeout for replacing static Pods during an upgrade (default: 5 min).
-    pub upgrade_manifests: Option<Duration>,
 }

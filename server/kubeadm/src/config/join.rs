@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 use super::document::{Document, finalize_skip_phases, go_duration, set, write};
 use super::extra::{Arg, check};
-use super::inputs::{Discovery, JoinControlPlane, JoinInputs, LocalApi, NodeInputs, Taint, Taints, Timeouts};
+use super::inputs::{Discovery, JoinControlPlane, JoinInputs, LocalApi, NodeInputs, Taint, Taints};
 use super::merge::write_args;
 use super::{ConfigError, Rendered, schema};
 use crate::version::ConfigApi;
@@ -32,7 +32,7 @@ pub fn render_join_command(inputs: &JoinInputs) -> Result<SecretText, ConfigErro
 /// Renders the `kubeadm join` configuration in kubeadm API version `api`.
 pub(super) fn render_for(api: ConfigApi, inputs: &JoinInputs) -> Result<Rendered, ConfigError> {
     let (tree, skip_phases) = tree(api, inputs)?;
-    write(vec![tree], skip_phases, &secrets(inputs))
+    write(vec![tree], skip_phases)
 }
 
 /// Builds the `JoinConfiguration` document and returns it with the phases to skip.
@@ -42,11 +42,10 @@ fn tree(api: ConfigApi, inputs: &JoinInputs) -> Result<(Map<String, Value>, Vec<
     let mut join = Document::new("join", api.api_version(), "JoinConfiguration", schema::JOIN);
     join.set("caCertPath", Value::from(format!("{}/ca.crt", inputs.certificates_dir)));
     join.set("discovery", discovery(api, inputs)?);
-    join.set("nodeRegistration", node_registration(api, &inputs.node)?);
+    join.set("nodeRegistration", node_registration(&inputs.node)?);
     join.set("controlPlane", inputs.control_plane.as_ref().map(control_plane));
-    join.set("skipPhases", json!(inputs.skip_phases));
     if api >= ConfigApi::V1Beta4 {
-        join.set("timeouts", timeouts(&inputs.timeouts));
+        join.set("timeouts", inputs.discovery_timeout.map(|limit| json!({ "discovery": go_duration(limit) })));
     }
     let mut tree = join.finish(&inputs.extra.join, api)?;
     let skip_phases = finalize_skip_phases(&mut tree, api);
@@ -80,7 +79,7 @@ fn discovery(api: ConfigApi, inputs: &JoinInputs) -> Result<Value, ConfigError> 
     let token = inputs.tls_bootstrap_token.as_ref();
     set(&mut tree, "tlsBootstrapToken", token.map(|token| token.expose().expose().into()));
     if api < ConfigApi::V1Beta4 {
-        set(&mut tree, "timeout", inputs.timeouts.discovery.map(|limit| go_duration(limit).into()));
+        set(&mut tree, "timeout", inputs.discovery_timeout.map(|limit| go_duration(limit).into()));
     }
     Ok(tree.into())
 }
@@ -93,18 +92,8 @@ fn control_plane(control_plane: &JoinControlPlane) -> Value {
     tree.into()
 }
 
-fn secrets(inputs: &JoinInputs) -> Vec<SecretText> {
-    let discovery = match &inputs.discovery {
-        Discovery::Token { token, .. } => Some(token),
-        Discovery::File { .. } => None,
-    };
-    let tokens = discovery.into_iter().chain(&inputs.tls_bootstrap_token);
-    let key = inputs.control_plane.as_ref().and_then(|control_plane| control_plane.certificate_key.as_ref());
-    tokens.map(|token| token.expose()).chain(key.map(|key| key.expose())).collect()
-}
-
 /// Builds the `nodeRegistration` section of an init or join configuration.
-pub(super) fn node_registration(api: ConfigApi, node: &NodeInputs) -> Result<Value, ConfigError> {
+pub(super) fn node_registration(node: &NodeInputs) -> Result<Value, ConfigError> {
     if muster_cluster::names::check_subdomain(&node.name).is_err() {
         return Err(ConfigError::NodeName(node.name.clone()));
     }
@@ -118,12 +107,6 @@ pub(super) fn node_registration(api: ConfigApi, node: &NodeInputs) -> Result<Val
     if !node.kubelet_args.is_empty() {
         let args = node.kubelet_args.iter().cloned().map(|(name, value)| Arg { name, value });
         set(&mut tree, "kubeletExtraArgs", write_args(args));
-    }
-    if !node.ignore_preflight_errors.is_empty() {
-        set(&mut tree, "ignorePreflightErrors", json!(node.ignore_preflight_errors));
-    }
-    if api > ConfigApi::V1Beta2 {
-        set(&mut tree, "imagePullPolicy", node.image_pull_policy.map(|policy| policy.name().into()));
     }
     Ok(tree.into())
 }
@@ -142,32 +125,6 @@ pub(super) fn local_api(local_api: &LocalApi) -> Value {
     set(&mut tree, "advertiseAddress", local_api.advertise_address.map(|address| address.to_string().into()));
     set(&mut tree, "bindPort", Value::from(local_api.bind_port));
     tree.into()
-}
-
-/// Builds the `timeouts` section of `v1beta4`. Returns `None` if no timeout is set.
-pub(super) fn timeouts(timeouts: &Timeouts) -> Option<Value> {
-    let Timeouts {
-        control_plane_component_health_check,
-        kubelet_health_check,
-        kubernetes_api_call,
-        etcd_api_call,
-        tls_bootstrap,
-        discovery,
-        upgrade_manifests,
-    } = *timeouts;
-    let mut tree = Map::new();
-    for (name, limit) in [
-        ("controlPlaneComponentHealthCheck", control_plane_component_health_check),
-        ("kubeletHealthCheck", kubelet_health_check),
-        ("kubernetesAPICall", kubernetes_api_call),
-        ("etcdAPICall", etcd_api_call),
-        ("tlsBootstrap", tls_bootstrap),
-        ("discovery", discovery),
-        ("upgradeManifests", upgrade_manifests),
-    ] {
-        set(&mut tree, name, limit.map(|limit| go_duration(limit).into()));
-    }
-    (!tree.is_empty()).then(|| tree.into())
 }
 
 /// Returns an error if `path` is relative, because kubeadm's working directory is not known.

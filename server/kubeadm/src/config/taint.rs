@@ -2,8 +2,9 @@
 
 use std::str::FromStr;
 
+use muster_cluster::names;
+
 use super::inputs::Taint;
-use crate::labels;
 
 const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
@@ -27,7 +28,7 @@ impl FromStr for Taint {
         let bad = || TaintError(text.to_owned());
         let (what, effect) = text.rsplit_once(':').ok_or_else(bad)?;
         let (key, value) = what.split_once('=').map_or((what, None), |(key, value)| (key, Some(value)));
-        if EFFECTS.contains(&effect) && labels::is_key(key) && value.is_none_or(labels::is_value) {
+        if EFFECTS.contains(&effect) && names::is_label_key(key) && value.is_none_or(names::is_label_value) {
             let value = value.filter(|value| !value.is_empty()).map(str::to_owned);
             return Ok(Self { key: key.to_owned(), value, effect: effect.to_owned() });
         }

@@ -17,21 +17,13 @@ fn documents(rendered: &Rendered) -> Vec<Value> {
 }
 
 #[test]
-fn redacted_copy_differs_from_the_real_config_only_in_tokens_and_keys() {
+fn debug_output_of_a_rendered_config_has_no_tokens_or_keys() {
     let inputs = init("v1.36.2");
     let rendered = render_init(&inputs).unwrap();
-    let secrets = [inputs.tokens[0].token.expose(), inputs.certificate_key.unwrap().expose()];
-    let mut unmasked = rendered.masked.clone();
-    for secret in &secrets {
-        assert!(!rendered.masked.contains(secret.expose()));
-        unmasked = unmasked.replacen("[redacted]", secret.expose(), 1);
+    for secret in [inputs.tokens[0].token.expose(), inputs.certificate_key.unwrap().expose()] {
+        assert!(rendered.file.expose().contains(secret.expose()));
+        assert!(!format!("{rendered:?}").contains(secret.expose()));
     }
-    // In the file the key comes after the token, as in `secrets`.
-    assert_eq!(unmasked, rendered.file.expose());
-    assert!(!format!("{rendered:?}").contains(secrets[0].expose()));
-
-    let rendered = render_join(&join_control_plane("v1.36.2")).unwrap();
-    assert_eq!(rendered.masked.matches("[redacted]").count(), 3);
 }
 
 #[test]

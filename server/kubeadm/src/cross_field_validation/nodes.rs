@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
+use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role, names};
 
 use super::{
     Findings, Severity,
@@ -12,7 +12,6 @@ use super::{
 use crate::{
     config::api_port,
     endpoint::Endpoint,
-    labels,
     node_specific_flags::{HOSTNAME_LABEL, is_local_host},
 };
 
@@ -21,7 +20,7 @@ use crate::{
 /// # Errors
 /// Returns a message if the name exceeds 63 characters, the limit for the host name label.
 pub fn check_node_name(name: &NodeName) -> Result<(), String> {
-    if labels::is_value(name.as_str()) {
+    if names::is_label_value(name.as_str()) {
         return Ok(());
     }
     let length = name.as_str().len();

@@ -67,8 +67,6 @@ impl NodeSettings<'_> {
             cri_socket: socket.filter(|socket| !socket.is_empty()).map(with_scheme),
             taints: taints(self.pool),
             kubelet_args,
-            ignore_preflight_errors: Vec::new(),
-            image_pull_policy: None,
         }
     }
 

@@ -30,25 +30,16 @@ fn node(name: &str) -> NodeInputs {
             ("provider-id".into(), "muster://prod/7f3a".into()),
             ("node-labels".into(), "topology.kubernetes.io/zone=r12,pool=a".into()),
         ],
-        ignore_preflight_errors: vec!["SystemVerification".into()],
-        image_pull_policy: Some(ImagePullPolicy::IfNotPresent),
-    }
-}
-
-fn timeouts() -> Timeouts {
-    Timeouts {
-        control_plane_component_health_check: Some(Duration::from_secs(360)),
-        etcd_api_call: Some(Duration::from_secs(300)),
-        tls_bootstrap: Some(Duration::from_secs(600)),
-        discovery: Some(Duration::from_secs(120)),
-        ..Timeouts::default()
     }
 }
 
 /// Returns cluster file fields that are valid for `api`, with arguments in the newest format.
 fn extra(api: ConfigApi) -> KubeadmFields {
     let mut extra = KubeadmFields {
-        init: json!({ "nodeRegistration": { "ignorePreflightErrors": ["Swap"] }, "skipPhases": ["addon/kube-proxy"] }),
+        init: json!({
+            "nodeRegistration": { "ignorePreflightErrors": ["SystemVerification", "Swap"] },
+            "skipPhases": ["addon/kube-proxy"],
+        }),
         cluster: json!({
             "apiServer": {
                 "extraArgs": [{ "name": "audit-log-maxage", "value": "2" }, { "name": "profiling", "value": "false" }],
@@ -59,6 +50,7 @@ fn extra(api: ConfigApi) -> KubeadmFields {
             "imageRepository": "registry.example.org/k8s",
         }),
         join: json!({ "nodeRegistration": {
+            "ignorePreflightErrors": ["SystemVerification"],
             "kubeletExtraArgs": [{ "name": "node-labels", "value": "pool=b,rack=12" }, { "name": "v", "value": "2" }],
             "taints": [{ "key": "dedicated", "value": "gpu", "effect": "NoSchedule" }],
         } }),
@@ -67,7 +59,17 @@ fn extra(api: ConfigApi) -> KubeadmFields {
     };
     if api == ConfigApi::V1Beta4 {
         extra.cluster["proxy"] = json!({ "disabled": true });
-        extra.join["timeouts"] = json!({ "kubeletHealthCheck": "5m0s" });
+        extra.init["timeouts"] =
+            json!({ "controlPlaneComponentHealthCheck": "6m0s", "etcdAPICall": "5m0s", "tlsBootstrap": "10m0s" });
+        extra.join["timeouts"] = extra.init["timeouts"].clone();
+        extra.init["timeouts"]["discovery"] = json!("2m0s");
+        extra.join["timeouts"]["kubeletHealthCheck"] = json!("5m0s");
+    } else {
+        extra.cluster["apiServer"]["timeoutForControlPlane"] = json!("6m0s");
+    }
+    if api > ConfigApi::V1Beta2 {
+        extra.init["nodeRegistration"]["imagePullPolicy"] = json!("IfNotPresent");
+        extra.join["nodeRegistration"]["imagePullPolicy"] = json!("IfNotPresent");
     }
     extra
 }
@@ -99,7 +101,6 @@ pub(super) fn init_for(version_text: &str, api: ConfigApi) -> InitInputs {
         }],
         certificate_key: Some(key()),
         skip_phases: vec!["show-join-command".into()],
-        timeouts: timeouts(),
         extra: extra(api),
     }
 }
@@ -116,8 +117,7 @@ pub(super) fn join_worker_for(version_text: &str, api: ConfigApi) -> JoinInputs 
         tls_bootstrap_token: Some(BootstrapToken::parse("nofzpx.ntlkkfmwuuyqbmlr").unwrap()),
         control_plane: None,
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
-        skip_phases: vec![],
-        timeouts: timeouts(),
+        discovery_timeout: Some(Duration::from_secs(120)),
         extra: extra(api),
     }
 }

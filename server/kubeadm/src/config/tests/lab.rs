@@ -72,7 +72,7 @@ fn assert_kubeadm_accepts(render: impl Fn(&str, ConfigApi, &Path) -> Rendered) {
     for api in [ConfigApi::V1Beta3, ConfigApi::V1Beta4] {
         let rendered = render(&kubeadm.version, api, directory.path());
         let verdict = validate(&kubeadm, directory.path(), rendered.file.expose());
-        assert_eq!(verdict, Ok(()), "{api:?}:\n{}", rendered.masked);
+        assert_eq!(verdict, Ok(()), "{api:?}:\n{}", rendered.file.expose());
     }
 }
 
@@ -156,12 +156,17 @@ fn real_kubeadm_recognises_every_schema_field() {
             inputs.extra.cluster = sample_all_fields(super::super::schema::CLUSTER, api, kubeadm.minor).into();
             inputs.extra.cluster["etcd"].as_object_mut().unwrap().retain(|name, _| name == etcd);
             let rendered = init_file::render_for(api, &inputs).unwrap();
-            assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
+            assert_eq!(
+                validate(&kubeadm, directory.path(), rendered.file.expose()),
+                Ok(()),
+                "{}",
+                rendered.file.expose()
+            );
         }
         let mut inputs = join_control_plane_for(&kubeadm.version, api);
         inputs.extra.join = sample_all_fields(super::super::schema::JOIN, api, kubeadm.minor).into();
         let rendered = join_file::render_for(api, &inputs).unwrap();
-        assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
+        assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.file.expose());
     }
 }
 

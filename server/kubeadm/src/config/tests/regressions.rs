@@ -105,6 +105,6 @@ fn specs_accepted_by_muster_pass_kubeadm_validation() {
         let (pod_subnet, service_subnet) = (Some(kubernetes.pod_subnet), Some(kubernetes.service_subnet));
         (inputs.networking, inputs.extra) = (Networking { pod_subnet, service_subnet, dns_domain: None }, extra);
         let rendered = render_init(&inputs).unwrap();
-        assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.masked);
+        assert_eq!(validate(&kubeadm, directory.path(), rendered.file.expose()), Ok(()), "{}", rendered.file.expose());
     }
 }
