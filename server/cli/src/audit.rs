@@ -12,18 +12,13 @@ use serde::Serialize;
 
 use crate::args::{AuditCommand, Globals, ListAuditArgs, VerifyAuditArgs};
 use crate::client::Session;
-use crate::console::{Console, Document, Table, format_timestamp, plain, timestamp};
+use crate::console::{Console, Document, Items, Table, format_timestamp, plain, timestamp};
 use crate::context;
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 
 /// Number of bytes that an export buffers before writing to standard output.
 const BLOCK_BYTES: usize = 64 * 1024;
-
-#[derive(Serialize)]
-struct AuditList {
-    items: Vec<AuditRecord>,
-}
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -63,7 +58,7 @@ async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) ->
     })
     .await?;
     if !console.is_human_readable() {
-        return console.document(&Document::new("AuditRecordList", &AuditList { items }));
+        return console.document(&Document::new("AuditRecordList", &Items { items: &items }));
     }
     let mut table = Table::new(["AT", "BY", "ACTION", "WHAT"]);
     for AuditRecord { at_ms, by, action, what, .. } in items {

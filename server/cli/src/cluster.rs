@@ -31,24 +31,7 @@ pub(super) fn validate_args(command: &ClusterCommand) -> Result<(), Failure> {
     match command {
         ClusterCommand::Create(args) => create::check(args),
         ClusterCommand::Import(args) => import::check(args),
-        ClusterCommand::Credentials(_)
-        | ClusterCommand::Rbac { .. }
-        | ClusterCommand::Apply(_)
-        | ClusterCommand::Validate { .. }
-        | ClusterCommand::Diff(_)
-        | ClusterCommand::Export { .. }
-        | ClusterCommand::Schema
-        | ClusterCommand::List
-        | ClusterCommand::Delete(_)
-        | ClusterCommand::Renew { .. }
-        | ClusterCommand::Upgrade(_)
-        | ClusterCommand::Cancel { .. }
-        | ClusterCommand::Pause { .. }
-        | ClusterCommand::Resume { .. }
-        | ClusterCommand::Snapshot(_)
-        | ClusterCommand::Restore(_)
-        | ClusterCommand::AcceptData { .. }
-        | ClusterCommand::Describe { .. } => Ok(()),
+        _ => Ok(()),
     }
 }
 
@@ -83,7 +66,7 @@ pub(super) async fn run(
             rollout::send_maintenance_action(name.as_deref().or(chosen), rollout::Action::Resume, session, console)
                 .await?
         }
-        ClusterCommand::List => list(session, console).await?,
+        ClusterCommand::List => get::show(&session.clusters("").await?, false, console)?,
         ClusterCommand::Delete(args) => delete::run(&args, session, console).await?,
         ClusterCommand::Restore(args) => Box::pin(restore::run(&args, session, console)).await?,
         ClusterCommand::AcceptData { name, yes } => {
@@ -96,10 +79,6 @@ pub(super) async fn run(
         }
     }
     Ok(Exit::Done)
-}
-
-async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    get::show(&get::clusters(session, String::new()).await?, false, console)
 }
 
 /// Adds a hint on updating or deleting the existing cluster if `failure` is a name conflict.

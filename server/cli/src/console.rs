@@ -15,8 +15,8 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use zeroize::Zeroizing;
 
-pub(super) use age::{age, age_since, format_timestamp, span, timestamp};
-pub(super) use message::{Document, json_line, json_pretty, yaml};
+pub(super) use age::{age, age_since, format_timestamp, span, time_left, timestamp};
+pub(super) use message::{Document, Items, json_line, json_pretty, yaml};
 pub(super) use stderr::{StderrHandle, plain, plain_lines};
 pub(super) use table::{CellColour, Table};
 
@@ -171,7 +171,8 @@ impl Console {
         }
     }
 
-    /// Starts a spinner for a long operation. It is hidden if standard error is not a terminal.
+    /// Starts a spinner for a long operation. It is hidden if standard error is not a terminal, and
+    /// cleared when it is dropped.
     pub(super) fn spinner(&self, msg: &'static str) -> ProgressBar {
         let bar = self.progress_bar();
         bar.set_message(msg);

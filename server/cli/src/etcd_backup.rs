@@ -24,13 +24,8 @@ const FILE_NOUN: &str = "export";
 pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &mut Console) -> Result<(), Failure> {
     match command {
         SnapshotCommand::Take { name, node, without_quorum } => {
-            let node = node.unwrap_or_default();
-            let taken = if without_quorum {
-                salvage(&name, &node, session, console).await?
-            } else {
-                take(TakeEtcdSnapshotRequest { cluster: name, node, without_quorum }, session, console).await?
-            };
-            show_taken(taken, console)
+            let request = TakeEtcdSnapshotRequest { cluster: name, node: node.unwrap_or_default(), without_quorum };
+            show_taken(take(request, session, console).await?, console)
         }
         SnapshotCommand::List { name } => {
             let snapshots = session.cluster(&name).await?.snapshots.unwrap_or_default();
@@ -42,20 +37,12 @@ pub(super) async fn run(command: SnapshotCommand, session: &Session, console: &m
             Ok(())
         }
         SnapshotCommand::Pin { name, number } => {
-            pin(
-                PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: false },
-                session,
-                console,
-            )
-            .await
+            let request = PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: false };
+            pin(request, session, console).await
         }
         SnapshotCommand::Unpin { name, number } => {
-            pin(
-                PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: true },
-                session,
-                console,
-            )
-            .await
+            let request = PinEtcdSnapshotRequest { request_id: request_id(), cluster: name, number, unpin: true };
+            pin(request, session, console).await
         }
         SnapshotCommand::Export { name, file, number, key } => {
             let request = ExportEtcdSnapshotRequest { cluster: name, number: number.unwrap_or_default() };
@@ -69,31 +56,14 @@ async fn pin(request: PinEtcdSnapshotRequest, session: &Session, console: &mut C
     show(&[snapshot], true, console)
 }
 
-/// Takes a snapshot of the etcd member on `node`, which needs no quorum and need not be running.
-/// The result has the number 0 if it was not kept, because its revision is below the newest
-/// snapshot's.
-///
-/// # Errors
-/// Fails if `node` is not a connected control plane of `cluster`, or its data cannot be read.
-pub(crate) async fn salvage(
-    cluster: &str,
-    node: &str,
-    session: &Session,
-    console: &mut Console,
-) -> Result<EtcdSnapshot, Failure> {
-    let request = TakeEtcdSnapshotRequest { cluster: cluster.to_owned(), node: node.to_owned(), without_quorum: true };
-    take(request, session, console).await
-}
-
-async fn take(
+pub(crate) async fn take(
     request: TakeEtcdSnapshotRequest,
     session: &Session,
     console: &mut Console,
 ) -> Result<EtcdSnapshot, Failure> {
-    let spinner = console.spinner("taking the snapshot");
+    let _spinner = console.spinner("taking the snapshot");
     let responses = session.call(async |client| client.clusters().take_etcd_snapshot(request.clone()).await).await?;
     let taken = first_message(responses).await?;
-    spinner.finish_and_clear();
     taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))
 }
 

@@ -19,7 +19,7 @@ use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
 pub(crate) use remove::is_being_removed;
 
-use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest, node::HealthProblem, node_maintenance::Step};
+use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 use strum::{EnumString, IntoStaticStr};
 
@@ -187,28 +187,18 @@ async fn call_for_each(
     session: &Session,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let mut refused = 0;
-    for node in nodes {
-        let request =
-            NodeRequest { request_id: request_id(), node: node.id.clone(), reason: reason.to_owned(), force: false };
-        match action.call(session, &request).await {
-            Ok(after) => {
-                changed(&after, action.done(), console)?;
-                if nodes.len() == 1 {
-                    console.next(&plain(&if after.next.is_empty() { action.next(node) } else { after.next }));
-                }
-            }
-            Err(failure) if nodes.len() == 1 => return Err(failure),
-            Err(failure) => {
-                refused += 1;
-                console.warn(&format!("{} was not {}: {}", plain(show::label(node)), action.done(), failure.message));
-            }
+    let call = async |node: &Node| {
+        let (node, reason) = (node.id.clone(), reason.to_owned());
+        action.call(session, &NodeRequest { request_id: request_id(), node, reason, force: false }).await
+    };
+    let report = |node: &Node, after: Node, console: &mut Console| {
+        changed(&after, action.done(), console)?;
+        if nodes.len() == 1 {
+            console.next(&plain(&if after.next.is_empty() { action.next(node) } else { after.next }));
         }
-    }
-    if refused > 0 {
-        let message = format!("{refused} of {} nodes were not {}", nodes.len(), action.done());
-        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
-    }
+        Ok(())
+    };
+    change_each(nodes, action.done(), call, report, console).await?;
     if nodes.len() > 1 {
         console.next("muster get nodes");
     }
@@ -224,8 +214,7 @@ pub(crate) async fn select_nodes(
 ) -> Result<Vec<Node>, Failure> {
     let mut nodes = session.nodes_to_change(&args.nodes, cluster).await?;
     if args.selector.is_some() {
-        let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
-        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
+        nodes = session.nodes_in(cluster.unwrap_or_default()).await?;
         nodes.retain(|node| has_labels(node, args.selector.as_ref()) && action.applies_to(node));
     }
     if nodes.is_empty() {
@@ -249,4 +238,40 @@ fn approved(node: &Node, console: &mut Console) -> Result<(), Failure> {
 fn changed(node: &Node, action: &str, console: &mut Console) -> Result<(), Failure> {
     let name = plain(&show::node_name(node));
     console.print_result("Node", node, &name, &format!("{name} {action}"))
+}
+
+/// Runs `call` for each node, and passes the node before and after it to `report`. If there are
+/// several nodes, continues after a refusal and fails at the end. `done` is a participle such as "locked".
+async fn change_each(
+    nodes: &[Node],
+    done: &str,
+    call: impl AsyncFn(&Node) -> Result<Node, Failure>,
+    report: impl Fn(&Node, Node, &mut Console) -> Result<(), Failure>,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let mut refused = 0;
+    for node in nodes {
+        match call(node).await {
+            Ok(after) => report(node, after, console)?,
+            Err(failure) if nodes.len() == 1 => return Err(failure),
+            Err(failure) => {
+                refused += 1;
+                console.warn(&format!("{} was not {done}: {}", plain(show::label(node)), failure.message));
+            }
+        }
+    }
+    let failure = Failure::new(Exit::Conflict, format!("{refused} of {} nodes were not {done}", nodes.len()));
+    if refused == 0 { Ok(()) } else { Err(failure.with_next("muster get nodes")) }
+}
+
+/// Builds an approval request for `node`. The request includes the node's key fingerprint and the
+/// revision of its hardware facts, so that the server can reject it if either has changed.
+pub(crate) fn approval(node: &Node) -> ApproveNodeRequest {
+    ApproveNodeRequest {
+        request_id: request_id(),
+        node: node.id.clone(),
+        key_fingerprint: node.key_fingerprint.clone(),
+        facts_revision: node.facts_revision,
+        ..ApproveNodeRequest::default()
+    }
 }

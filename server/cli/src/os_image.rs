@@ -61,7 +61,7 @@ pub(crate) async fn run(command: OsImageCommand, session: &Session, console: &mu
 
 /// Computes the digests of the image's files in `directory`.
 fn open(name: String, directory: &Path, arch: Option<String>, console: &Console) -> Result<Local, Failure> {
-    let _spinner = console.spinner("computing digests").with_finish(indicatif::ProgressFinish::AndClear);
+    let _spinner = console.spinner("computing digests");
     let (kind, mut files, mut locations) = (ArtifactKind::OsImage, Vec::new(), Vec::new());
     for name in kind.file_names() {
         let path = directory.join(name);

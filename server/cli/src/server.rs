@@ -4,7 +4,7 @@ pub(crate) mod args;
 pub(crate) mod output;
 
 use muster_proto::admin::v1::{
-    ApproveServerRequest, CreateServerTokenRequest, FinishServerUpgradeRequest, GetStatusRequest, ListServersRequest,
+    ApproveServerRequest, CreateServerTokenRequest, FinishServerUpgradeRequest, ListServersRequest,
     RemoveServerRequest, Server, ServerList, ServerRequest, TakeRaftSnapshotRequest, TransferLeaderRequest,
     server::State as ServerState,
 };
@@ -209,7 +209,7 @@ struct RootCertificate {
 /// Prints the fleet's root CA certificate. The PEM is parsed and re-encoded, so that any other text
 /// in the server's response is not printed.
 async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
+    let status = session.status().await?;
     let root = CertificateDer::from_pem_slice(status.root_certificate.as_bytes()).map_err(|_| {
         Failure::new(Exit::Failed, "the server returned no root certificate; is it older than this client?")
     })?;
@@ -227,7 +227,7 @@ async fn ca(session: &Session, console: &mut Console) -> Result<(), Failure> {
 /// Transfers Raft leadership to another voter. The request names the current leader, so that a
 /// retry after a lost response does not cause a second transfer.
 async fn transfer_leader(args: &TransferLeaderArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
+    let status = session.status().await?;
     let request =
         TransferLeaderRequest { request_id: request_id(), server: args.id.unwrap_or_default(), from: status.leader_id };
     let response = session.call(async |client| client.servers().transfer_leader(request.clone()).await).await?;
@@ -247,7 +247,7 @@ async fn finish_server_upgrade(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let before = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
+    let before = session.status().await?;
     if before.upgrade.is_empty() {
         let message = format!("no upgrade to finish: the fleet's state has version {}", before.state_version);
         let list = ServerList { state_version: before.state_version, ..ServerList::default() };

@@ -5,9 +5,7 @@ pub(crate) mod args;
 pub(crate) mod output;
 
 use muster_cluster::{Admission, names::check_subdomain};
-use muster_proto::admin::v1::{
-    Cluster, CreateTokenRequest, ListTokensRequest, RenewTokenRequest, RevokeTokenRequest, Token,
-};
+use muster_proto::admin::v1::{Cluster, CreateTokenRequest, RenewTokenRequest, RevokeTokenRequest, Token};
 
 use crate::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};
 use crate::client::{Session, request_id};
@@ -38,7 +36,7 @@ pub(super) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         TokenCommand::Create(args) => create(&args, session, cluster, console).await?,
-        TokenCommand::List => list(session, cluster, console).await?,
+        TokenCommand::List => get::show(&session.tokens(cluster.unwrap_or_default()).await?, false, console)?,
         TokenCommand::Revoke(args) => revoke(&args, session, console).await?,
         TokenCommand::Renew(args) => renew(&args, session, console).await?,
     }
@@ -111,12 +109,6 @@ pub(crate) fn approval_note(cluster: &Cluster, token: &Token) -> Option<String> 
     Some(format!(
         "Machines that use this token still need your approval, because of the admission mode of pool {pool}. {admission}"
     ))
-}
-
-async fn list(session: &Session, cluster: Option<&str>, console: &mut Console) -> Result<(), Failure> {
-    let request = ListTokensRequest { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() };
-    let tokens = session.call(async |client| client.tokens().list_tokens(request.clone()).await).await?;
-    get::show(&tokens.items, false, console)
 }
 
 async fn revoke(args: &RevokeTokenArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use crate::args::{ListBackupsArgs, OpenBackupArgs, S3Args};
 use crate::client::{Session, first_message, request_id};
-use crate::console::{Console, Document, Table, age, format_timestamp, plain, timestamp};
+use crate::console::{Console, Document, Items, Table, age, format_timestamp, plain, timestamp};
 use crate::exit::{Exit, Failure};
 
 /// Asks the leader for a backup and waits for the result.
@@ -44,11 +44,6 @@ struct Listed {
     complete: bool,
 }
 
-#[derive(Serialize)]
-struct List {
-    items: Vec<Listed>,
-}
-
 /// Lists the backups whose receipts the root CA with `pin` signed.
 pub(super) async fn list(args: &ListBackupsArgs, pin: Pin, console: &mut Console) -> Result<Exit, Failure> {
     let not_a_destination = || Failure::new(Exit::Invalid, "the destination is neither a directory nor an s3:// URL");
@@ -65,7 +60,7 @@ pub(super) async fn list(args: &ListBackupsArgs, pin: Pin, console: &mut Console
     if console.is_human_readable() {
         console.table(&table)?;
     } else {
-        console.document(&Document::new("BackupList", &List { items }))?;
+        console.document(&Document::new("BackupList", &Items { items: &items }))?;
     }
     Ok(Exit::Done)
 }

@@ -68,9 +68,7 @@ pub(crate) fn add_control_planes(fields: &mut Fields, cluster: &Cluster) {
     for row in control_plane_rows(cluster) {
         table.row(row);
     }
-    if !cluster.control_plane_certificates.is_empty() {
-        fields.section("Certificates of control planes").block(&table.render(false));
-    }
+    fields.table("Certificates of control planes", &table);
 }
 
 /// Returns a row for each certificate that a machine has reported. The names are untrusted text

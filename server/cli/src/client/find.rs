@@ -1,15 +1,48 @@
 //! Resolves a user-supplied name or unique ID prefix to a single resource.
 
 use muster_proto::admin::v1::{
-    Cluster, Event, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListServersRequest, ListTokensRequest,
-    Node, Server, Token,
+    Cluster, Event, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, ListServersRequest,
+    ListTokensRequest, Node, Server, Status, Token,
 };
+use muster_proto::enrolment::v1::Phase;
 
 use super::Session;
 use crate::console::plain;
 use crate::exit::{Exit, Failure};
 
 impl Session {
+    /// Fetches the fleet's status from any server, with or without quorum.
+    pub(crate) async fn status(&self) -> Result<Status, Failure> {
+        self.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await
+    }
+
+    /// Lists the nodes that match `request`.
+    pub(crate) async fn nodes(&self, request: &ListNodesRequest) -> Result<Vec<Node>, Failure> {
+        Ok(self.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items)
+    }
+
+    /// Lists the nodes of `cluster`, or all nodes if it is empty.
+    pub(crate) async fn nodes_in(&self, cluster: &str) -> Result<Vec<Node>, Failure> {
+        self.nodes(&ListNodesRequest { cluster: cluster.to_owned(), ..Default::default() }).await
+    }
+
+    /// Lists the nodes that are pending approval.
+    pub(crate) async fn pending_nodes(&self) -> Result<Vec<Node>, Failure> {
+        self.nodes(&ListNodesRequest { phase: Phase::PendingApproval.into(), ..Default::default() }).await
+    }
+
+    /// Lists the clusters that match a name or ID prefix, or all clusters if `text` is empty.
+    pub(crate) async fn clusters(&self, text: &str) -> Result<Vec<Cluster>, Failure> {
+        let request = ListClustersRequest { cluster: text.to_owned(), ..Default::default() };
+        Ok(self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items)
+    }
+
+    /// Lists the tokens of `cluster`, or all tokens if it is empty.
+    pub(crate) async fn tokens(&self, cluster: &str) -> Result<Vec<Token>, Failure> {
+        let request = ListTokensRequest { cluster: cluster.to_owned(), ..Default::default() };
+        Ok(self.call(async |client| client.tokens().list_tokens(request.clone()).await).await?.items)
+    }
+
     /// Finds a node to modify by its ID, a unique ID prefix or its name. Host names and serial
     /// numbers are not accepted, because they are self-reported by the machine.
     ///
@@ -49,13 +82,8 @@ impl Session {
     /// Fails unless exactly one node matches.
     pub(crate) async fn node(&self, text: &str, cluster: Option<&str>) -> Result<Node, Failure> {
         let text = text.strip_prefix("node/").unwrap_or(text);
-        let request = ListNodesRequest {
-            node: text.to_owned(),
-            cluster: cluster.unwrap_or_default().to_owned(),
-            ..ListNodesRequest::default()
-        };
-        let nodes = self.call(async |client| client.nodes().list_nodes(request.clone()).await).await?;
-        one_node(text, nodes.items)
+        let (node, cluster) = (text.to_owned(), cluster.unwrap_or_default().to_owned());
+        one_node(text, self.nodes(&ListNodesRequest { node, cluster, ..ListNodesRequest::default() }).await?)
     }
 
     /// Finds a cluster by name, ID or unique ID prefix. Ignores a leading `cluster/`.
@@ -64,9 +92,7 @@ impl Session {
     /// Fails unless exactly one cluster matches.
     pub(crate) async fn cluster(&self, text: &str) -> Result<Cluster, Failure> {
         let text = text.strip_prefix("cluster/").unwrap_or(text);
-        let request = ListClustersRequest { cluster: text.to_owned(), ..Default::default() };
-        let clusters = self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?;
-        select_unique("cluster", text, clusters.items, |cluster| (&cluster.id, name_of(cluster)))
+        select_unique("cluster", text, self.clusters(text).await?, |cluster| (&cluster.id, name_of(cluster)))
     }
 
     /// Returns the cluster named by `--cluster`, or the fleet's only cluster if none is named.
@@ -77,9 +103,7 @@ impl Session {
         if let Some(named) = named {
             return self.cluster(named).await;
         }
-        let request = ListClustersRequest::default();
-        let mut clusters =
-            self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items;
+        let mut clusters = self.clusters("").await?;
         match clusters.len() {
             0 => Err(Failure::new(Exit::Conflict, "there is no cluster yet")
                 .with_next("muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION")),
@@ -132,9 +156,7 @@ impl Session {
     /// Fails unless exactly one token matches.
     pub(crate) async fn token(&self, text: &str) -> Result<Token, Failure> {
         let text = text.strip_prefix("token/").unwrap_or(text);
-        let request = ListTokensRequest::default();
-        let tokens = self.call(async |client| client.tokens().list_tokens(request.clone()).await).await?.items;
-        let matching = tokens.into_iter().filter(|token| token.id.starts_with(text)).collect();
+        let matching = self.tokens("").await?.into_iter().filter(|token| token.id.starts_with(text)).collect();
         select_unique("token", text, matching, |token| (&token.id, String::new()))
     }
 }

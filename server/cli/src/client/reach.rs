@@ -1,6 +1,5 @@
 //! Probes that need no client certificate: TCP port checks and plain HTTP requests.
 
-use std::fmt;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -19,30 +18,23 @@ const PAGE_MAX: u64 = 8 << 20;
 const STALLED: &str = "connected, but no response: the server process hangs, or large packets are dropped (MTU)";
 
 /// The outcome of a TCP connection attempt.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, strum::Display)]
 pub(crate) enum Connection {
     /// A process is listening on the port.
+    #[strum(to_string = "the port is open")]
     Accepted,
     /// The host is up, but no process is listening on the port.
+    #[strum(to_string = "the host is up, but nothing listens on the port")]
     Refused,
     /// The host is down, or a firewall drops the packets.
+    #[strum(to_string = "the host is down, or a firewall drops the connection")]
     NoAnswer,
     /// There is no route to the host. Contains the error message.
+    #[strum(to_string = "{0}")]
     NoRoute(String),
     /// The host name does not resolve. Contains the error message.
+    #[strum(to_string = "its name does not resolve ({0})")]
     NoAddress(String),
-}
-
-impl fmt::Display for Connection {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Accepted => out.write_str("the port is open"),
-            Self::Refused => out.write_str("the host is up, but nothing listens on the port"),
-            Self::NoAnswer => out.write_str("the host is down, or a firewall drops the connection"),
-            Self::NoRoute(why) => out.write_str(why),
-            Self::NoAddress(why) => write!(out, "its name does not resolve ({why})"),
-        }
-    }
 }
 
 /// The resolved addresses of a host and the outcome of connecting to it.

@@ -1,9 +1,7 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
 use muster_cluster::{ClusterSpec, configuration::files::STORED_SOURCE, release::VersionNumbers};
-use muster_proto::admin::v1::{
-    ApplyClusterRequest, ApplyClusterResponse, Cluster, ListClustersRequest, ManifestFile, RolloutPlan,
-};
+use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, ManifestFile, RolloutPlan};
 use serde::Serialize;
 
 use super::gitops::Input;
@@ -125,8 +123,7 @@ fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec,
 }
 
 async fn find_cluster(name: &str, session: &Session) -> Result<Option<Cluster>, Failure> {
-    let request = ListClustersRequest { cluster: name.to_owned(), ..Default::default() };
-    let found = session.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items;
+    let found = session.clusters(name).await?;
     Ok(found.into_iter().find(|cluster| show::cluster_name(cluster) == name))
 }
 

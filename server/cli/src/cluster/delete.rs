@@ -2,9 +2,7 @@
 //! cluster.
 
 use muster_kubeadm::rbac::renewals_command;
-use muster_proto::admin::v1::{
-    Cluster, DeleteClusterRequest, ListNodesRequest, ListTokensRequest, Node, Token, token::State as TokenState,
-};
+use muster_proto::admin::v1::{Cluster, DeleteClusterRequest, Node, Token, token::State as TokenState};
 use muster_proto::enrolment::v1::Phase;
 
 use crate::args::DeleteClusterArgs;
@@ -18,10 +16,8 @@ pub(crate) async fn run(args: &DeleteClusterArgs, session: &Session, console: &m
         return Ok(());
     };
     let name = plain(&show::cluster_name(&cluster));
-    let of_nodes = ListNodesRequest { cluster: show::cluster_name(&cluster), ..ListNodesRequest::default() };
-    let nodes = session.call(async |client| client.nodes().list_nodes(of_nodes.clone()).await).await?.items;
-    let of_tokens = ListTokensRequest { cluster: of_nodes.cluster.clone(), ..Default::default() };
-    let tokens = session.call(async |client| client.tokens().list_tokens(of_tokens.clone()).await).await?.items;
+    let nodes = session.nodes_in(&show::cluster_name(&cluster)).await?;
+    let tokens = session.tokens(&show::cluster_name(&cluster)).await?;
     console.info(&deletion_summary(&cluster, &nodes, &tokens));
     console.confirm(&format!("Delete cluster {name}?"), args.yes)?;
     let request = DeleteClusterRequest {

@@ -185,13 +185,11 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         fields.add("Warning", warning.clone());
     }
     condition::add_conditions(&mut fields, &cluster.conditions, now);
-    if !cluster.certificates.is_empty() {
-        let mut table = Table::new(["NAME", "EXPIRES"]);
-        for certificate in &cluster.certificates {
-            table.row([certificate.name.clone(), format_timestamp(certificate.not_after.as_ref())]);
-        }
-        fields.section("Certificates").block(&table.render(false));
+    let mut table = Table::new(["NAME", "EXPIRES"]);
+    for certificate in &cluster.certificates {
+        table.row([certificate.name.clone(), format_timestamp(certificate.not_after.as_ref())]);
     }
+    fields.table("Certificates", &table);
     maintenance::output::add_configuration(&mut fields, cluster);
     maintenance::output::add_to_cluster(&mut fields, cluster);
     certificate_renewal::output::add_control_planes(&mut fields, cluster);
@@ -204,9 +202,7 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
             fields.block(&etcd_table(&etcd.members).render(false));
         }
     }
-    if !spec.pools.is_empty() {
-        let items = pool::PoolItem::of_clusters(std::slice::from_ref(cluster));
-        fields.section("Pools").block(&pool::pool_table(&items, true).render(false));
-    }
+    let items = pool::PoolItem::of_clusters(std::slice::from_ref(cluster));
+    fields.table("Pools", &pool::pool_table(&items, true));
     fields
 }

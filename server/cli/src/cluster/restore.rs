@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use muster_cluster::{Role, condition::ClusterCondition};
 use muster_proto::admin::v1::{
-    EtcdSnapshot, ListNodesRequest, MaintenanceRequest, Node, RestoreClusterRequest, RestorePlan,
+    EtcdSnapshot, MaintenanceRequest, Node, RestoreClusterRequest, RestorePlan, TakeEtcdSnapshotRequest,
     cluster_restore::Stage, restore_cluster_request::Machine,
 };
 use muster_proto::enrolment::v1::Phase;
@@ -158,15 +158,16 @@ async fn salvage(
     session: &Session,
     console: &mut Console,
 ) -> Result<Vec<EtcdSnapshot>, Failure> {
-    let request = ListNodesRequest { cluster: cluster.to_owned(), ..ListNodesRequest::default() };
-    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+    let nodes = session.nodes_in(cluster).await?;
     let survives = |node: &&Node| {
         let is_member = node.role == Role::ControlPlane.word() && !node.conditions.is_empty();
         is_member && node.connected && !args.powered_off.contains(&node.name)
     };
     let mut saved = Vec::new();
     for node in nodes.iter().filter(survives) {
-        match Box::pin(etcd_backup::salvage(cluster, &node.id, session, console)).await {
+        let request =
+            TakeEtcdSnapshotRequest { cluster: cluster.to_owned(), node: node.id.clone(), without_quorum: true };
+        match Box::pin(etcd_backup::take(request, session, console)).await {
             Ok(snapshot) => saved.push(snapshot),
             Err(failure) if failure.exit == Exit::Unreachable => return Err(failure),
             Err(failure) => console.warn(&plain(&format!(

@@ -9,9 +9,7 @@ use std::time::Duration;
 
 use clap::{ArgMatches, Command, CommandFactory as _, FromArgMatches as _};
 use clap_complete::Shell;
-use muster_proto::admin::v1::ListNodesRequest;
 
-use super::get;
 use crate::args::{Cli, CompletionArgs, Globals};
 use crate::client::Session;
 use crate::console::Console;
@@ -124,13 +122,11 @@ impl NameCompletion {
     pub(crate) async fn names(&self, session: &Session) -> Result<BTreeSet<String>, Failure> {
         let mut names = BTreeSet::new();
         if let Some(kind) = self.clusters {
-            let clusters = get::clusters(session, String::new()).await?;
+            let clusters = session.clusters("").await?;
             names.extend(clusters.iter().map(|cluster| format!("{kind}{}", show::cluster_name(cluster))));
         }
         if let Some(kind) = self.nodes {
-            let cluster = self.globals.cluster.clone().unwrap_or_default();
-            let request = ListNodesRequest { cluster, ..ListNodesRequest::default() };
-            let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+            let nodes = session.nodes_in(self.globals.cluster.as_deref().unwrap_or_default()).await?;
             let name = |node: muster_proto::admin::v1::Node| if node.name.is_empty() { node.id } else { node.name };
             names.extend(nodes.into_iter().map(|node| format!("{kind}{}", name(node))));
         }

@@ -50,11 +50,11 @@ async fn describe_any(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let mut clusters = super::get::clusters(session, String::new()).await?;
+    let mut clusters = session.clusters("").await?;
     clusters.retain(|cluster| show::cluster_name(cluster) == text || cluster.id == text);
     let (node, cluster) = (text.to_owned(), cluster.unwrap_or_default().to_owned());
     let request = ListNodesRequest { node, cluster, ..ListNodesRequest::default() };
-    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+    let nodes = session.nodes(&request).await?;
     match (clusters.as_slice(), nodes.as_slice()) {
         ([], []) => {
             Err(Failure::new(Exit::Conflict, format!("no machine or cluster {text:?}")).with_next("muster get nodes"))

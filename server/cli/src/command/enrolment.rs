@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use muster_proto::admin::v1::{GetStatusRequest, Token};
+use muster_proto::admin::v1::Token;
 use muster_trust::Pin;
 use serde::Serialize;
 use zeroize::Zeroizing;
@@ -44,7 +44,7 @@ impl EnrolmentEndpoint {
     /// Fails if the server returns no enrolment URL, or a value that is unsafe to paste into a
     /// shell.
     pub(crate) async fn fetch_from_server(session: &Session) -> Result<Self, Failure> {
-        let status = session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await?;
+        let status = session.status().await?;
         let release = status.boot.unwrap_or_default();
         let digests = release.files.into_iter().map(|file| (file.name, file.sha256)).collect();
         let boot = BootFiles { urls: status.boot_urls, release: release.name, digests };

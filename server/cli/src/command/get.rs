@@ -4,10 +4,7 @@ mod listing;
 
 use std::collections::BTreeMap;
 
-use muster_proto::admin::v1::{
-    Cluster, ListClustersRequest, ListEventsRequest, ListLocksRequest, ListNodesRequest, ListTokensRequest, Server,
-    WatchRequest,
-};
+use muster_proto::admin::v1::{ListEventsRequest, ListLocksRequest, ListNodesRequest, Server, WatchRequest};
 
 pub(crate) use listing::{Item, WatchPrinter, show};
 
@@ -44,8 +41,7 @@ pub(crate) async fn run(
         (Kind::Nodes, None) => {
             let request = list_nodes_request(args, cluster)?;
             let fetch = async || {
-                let listed = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?;
-                let mut nodes = listed.items;
+                let mut nodes = session.nodes(&request).await?;
                 // Unnamed nodes are pending approval. Sort them last, next to the approval commands
                 // below the table.
                 nodes.sort_by_cached_key(|node| (node.name.is_empty(), node.cluster.clone(), label(node).to_owned()));
@@ -54,18 +50,14 @@ pub(crate) async fn run(
             list(query, console, fetch).await?;
         }
         (Kind::Clusters, Some(id)) => list(query, console, async || Ok(vec![session.cluster(id).await?])).await?,
-        (Kind::Clusters, None) => list(query, console, async || clusters(session, in_cluster()).await).await?,
+        (Kind::Clusters, None) => list(query, console, async || session.clusters(&in_cluster()).await).await?,
         (Kind::Pools, id) => {
-            let fetch = async || Ok(PoolItem::of_clusters(&clusters(session, in_cluster()).await?));
+            let fetch = async || Ok(PoolItem::of_clusters(&session.clusters(&in_cluster()).await?));
             list(query, console, async || filter_by_id(fetch().await?, id, "pool", |item, id| item.pool().name == id))
                 .await?;
         }
         (Kind::Tokens, Some(id)) => list(query, console, async || Ok(vec![session.token(id).await?])).await?,
-        (Kind::Tokens, None) => {
-            let request = ListTokensRequest { cluster: in_cluster(), ..Default::default() };
-            let fetch = async || session.call(async |client| client.tokens().list_tokens(request.clone()).await).await;
-            list(query, console, async || Ok(fetch().await?.items)).await?;
-        }
+        (Kind::Tokens, None) => list(query, console, async || session.tokens(&in_cluster()).await).await?,
         (Kind::Locks, id) => {
             let request = ListLocksRequest { cluster: in_cluster() };
             let fetch = async || session.call(async |client| client.jobs().list_locks(request.clone()).await).await;
@@ -103,7 +95,7 @@ async fn list<T: listing::Item>(
     let is_all = [&args.pool, &args.role, &args.phase].iter().all(|it| it.is_none()) && args.selector.is_none();
     if items.is_empty() && is_all && args.kind == Kind::Nodes && console.is_human_readable() {
         let (_, session, cluster) = query;
-        let all = clusters(session, cluster.unwrap_or_default().to_owned()).await?;
+        let all = session.clusters(cluster.unwrap_or_default()).await?;
         console.next(&match all.first() {
             Some(first) => add_machines_hint(first, session).await,
             None => "muster cluster create NAME --endpoint HOST:6443 --kubernetes VERSION".to_owned(),
@@ -156,22 +148,14 @@ async fn watch<T: listing::Item>(
     }
 }
 
-/// Fetches the named cluster, or all clusters if `cluster` is empty.
-pub(crate) async fn clusters(session: &Session, cluster: String) -> Result<Vec<Cluster>, Failure> {
-    let request = ListClustersRequest { cluster, ..Default::default() };
-    Ok(session.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items)
-}
-
 /// Builds the request that lists the nodes selected by the options.
 fn list_nodes_request(args: &GetArgs, cluster: Option<&str>) -> Result<ListNodesRequest, Failure> {
     let text = |option: &Option<String>| option.clone().unwrap_or_default();
     Ok(ListNodesRequest {
-        node: String::new(),
         cluster: cluster.unwrap_or_default().to_owned(),
         phase: args.phase.as_deref().map(phase::parse).transpose()?.unwrap_or_default().into(),
         pool: text(&args.pool),
         role: text(&args.role),
-        suggest_name_for: String::new(),
         ..Default::default()
     })
 }

@@ -3,36 +3,23 @@
 use std::path::Path;
 
 use muster_kubeadm::pin::pins_of_file;
-use serde::Serialize;
+use serde_json::json;
 
 use crate::args::PinArgs;
-use crate::console::{Console, Document};
+use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
 /// Maximum file size in bytes. Public CA bundles are about a quarter of this.
 const BYTES_MAX: u64 = 1 << 20;
-
-#[derive(Serialize)]
-struct PinList {
-    items: Vec<PinItem>,
-}
-
-#[derive(Serialize)]
-struct PinItem {
-    pin: String,
-}
 
 pub(crate) fn run(args: &PinArgs, console: &mut Console) -> Result<Exit, Failure> {
     let content = read_file(&args.file, BYTES_MAX, console)?;
     let pins = pins_of_file(&content)
         .map_err(|error| Failure::new(Exit::Invalid, format!("{}: {error}", args.file.display())))?;
     let pins: Vec<String> = pins.iter().map(ToString::to_string).collect();
-    if matches!(console.format, crate::args::Format::Json | crate::args::Format::Yaml) {
-        let list = PinList { items: pins.into_iter().map(|pin| PinItem { pin }).collect() };
-        console.document(&Document::new("PinList", &list))?;
-    } else {
-        console.data(&pins.join("\n"))?;
-    }
+    let items: Vec<_> = pins.iter().map(|pin| json!({ "pin": pin })).collect();
+    let text = pins.join("\n");
+    console.print_result("PinList", &json!({ "items": items }), &text, &text)?;
     Ok(Exit::Done)
 }
 

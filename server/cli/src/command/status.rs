@@ -1,7 +1,7 @@
 //! `muster status`, which summarises fleet health and reflects it in the exit code, and `muster
 //! version`.
 
-use muster_proto::admin::v1::{GetStatusRequest, ListClustersRequest, ListNodesRequest, Status};
+use muster_proto::admin::v1::{GetStatusRequest, Status};
 use serde::Serialize;
 
 use crate::client::Session;
@@ -57,14 +57,9 @@ async fn evaluate_health(session: &Session, status: &Status, now: jiff::Timestam
     if status.stale || status.sealed {
         return Ok(Verdict::evaluate(&known));
     }
-    let nodes = session.call(async |client| client.nodes().list_nodes(ListNodesRequest::default()).await).await?;
-    let clusters =
-        session.call(async |client| client.clusters().list_clusters(ListClustersRequest::default()).await).await?;
-    Ok(Verdict::evaluate(&FleetView {
-        nodes: nodes.items.iter().collect(),
-        clusters: clusters.items.iter().collect(),
-        ..known
-    }))
+    let nodes = session.nodes_in("").await?;
+    let clusters = session.clusters("").await?;
+    Ok(Verdict::evaluate(&FleetView { nodes: nodes.iter().collect(), clusters: clusters.iter().collect(), ..known }))
 }
 
 #[derive(Serialize)]
@@ -81,7 +76,7 @@ pub(super) fn client_version(console: &mut Console) -> Result<Exit, Failure> {
 
 /// Prints the client and server versions. The client version is printed even if no server responds.
 pub(crate) async fn versions(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    match session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await {
+    match session.status().await {
         Ok(status) => show_version(Some(&status.version), console),
         Err(failure) => {
             show_version(None, console)?;

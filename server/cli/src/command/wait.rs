@@ -323,18 +323,6 @@ impl ClusterGoal<'_> {
     }
 }
 
-impl Pending {
-    /// Converts this reason for waiting into progress lines and a one-line status. The caller
-    /// prints the lines whenever they change, and uses the status in the spinner and in the timeout
-    /// error.
-    fn into_progress(self) -> (Vec<String>, String) {
-        match self {
-            Self::Nodes(counts) => (Vec::new(), counts),
-            Self::Condition(summary) => (vec![format!("waiting: {summary}")], summary),
-        }
-    }
-}
-
 /// Waits for the operation of the cluster's running or last rollout.
 async fn follow_rollout(
     cluster: &Cluster,
@@ -381,7 +369,7 @@ async fn cluster(
     let (mut watch, mut followed) = (begin(), None);
     let bar = console.progress_bar();
     // The last printed phase of each node, so that only changes are printed.
-    let (mut phases, mut simulated, mut printed) = (BTreeMap::new(), "", Vec::<String>::new());
+    let (mut phases, mut simulated, mut printed) = (BTreeMap::new(), "", None);
     let (mut nodes, mut saw_join) = (BTreeMap::new(), false);
     let watching = async {
         loop {
@@ -421,16 +409,17 @@ async fn cluster(
                     if let Some(failure) = goal.failure(&cluster) {
                         return Err(failure);
                     }
-                    let (lines, status) = match goal.check(&cluster) {
+                    let (line, status) = match goal.check(&cluster) {
                         Ok(reached) => return Ok(reached),
-                        Err(pending) => pending.into_progress(),
+                        Err(Pending::Nodes(counts)) => (None, counts),
+                        Err(Pending::Condition(summary)) => (Some(format!("waiting: {summary}")), summary),
                     };
-                    for line in lines.iter().filter(|line| !printed.contains(*line)) {
+                    if let Some(line) = line.as_ref().filter(|_| line != printed) {
                         bar.suspend(|| console.info(line));
                     }
                     bar.set_message(status.clone());
                     seen.replace(status);
-                    printed = lines;
+                    printed = line;
                 }
             }
         }

@@ -49,6 +49,14 @@ pub(crate) fn format_timestamp(at: Option<&muster_proto::Timestamp>) -> String {
     }
 }
 
+/// Formats the time left until `at`, or returns "expired".
+pub(crate) fn time_left(at: &muster_proto::Timestamp, now: Timestamp) -> String {
+    match u64::try_from(at.seconds.saturating_sub(now.as_second())) {
+        Ok(left) if left > 0 => span(left),
+        _ => "expired".to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -48,6 +48,12 @@ fn serialisation_error(error: &dyn std::fmt::Display) -> Failure {
     Failure::new(Exit::Failed, format!("cannot serialise the output: {error}"))
 }
 
+/// The body of a list document.
+#[derive(Serialize)]
+pub(crate) struct Items<'a, T> {
+    pub(crate) items: &'a [T],
+}
+
 #[cfg(test)]
 mod tests {
     use muster_proto::admin::v1::{Cluster, ClusterLock, LockList};

@@ -72,6 +72,11 @@ impl Table {
         }
     }
 
+    /// Checks whether the table has no rows.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.is_empty()
+    }
+
     /// Renders the header and the rows.
     pub(crate) fn render(&self, colour: bool) -> String {
         let mut lines = self.lines();

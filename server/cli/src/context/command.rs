@@ -6,14 +6,9 @@ use serde::Serialize;
 
 use crate::args::{ContextCommand, Format};
 use crate::client::renewal;
-use crate::console::{Console, Document, Table, plain};
+use crate::console::{Console, Document, Items, Table, plain};
 use crate::context;
 use crate::exit::{Exit, Failure};
-
-#[derive(Serialize)]
-struct ContextList {
-    items: Vec<ContextItem>,
-}
 
 #[derive(Serialize)]
 struct ContextItem {
@@ -36,15 +31,13 @@ pub(crate) fn run(command: &ContextCommand, path: &Path, console: &mut Console) 
         ContextCommand::Use { name } => context::make_current(path, name)?,
         ContextCommand::List => {}
     }
-    let list = ContextList { items: context::all(path)?.into_iter().map(item).collect() };
+    let items: Vec<ContextItem> = context::all(path)?.into_iter().map(item).collect();
     match console.format {
-        Format::Json | Format::Yaml => console.document(&Document::new("ContextList", &list))?,
-        Format::Name => {
-            list.items.iter().try_for_each(|item| console.data(&format!("context/{}", plain(&item.name))))?
-        }
-        Format::Table | Format::Wide => console.table(&table(&list.items))?,
+        Format::Json | Format::Yaml => console.document(&Document::new("ContextList", &Items { items: &items }))?,
+        Format::Name => items.iter().try_for_each(|item| console.data(&format!("context/{}", plain(&item.name))))?,
+        Format::Table | Format::Wide => console.table(&table(&items))?,
     }
-    if !list.items.iter().any(|item| item.current) {
+    if !items.iter().any(|item| item.current) {
         console
             .next("no context is current: pass --context NAME to each command, or choose one: muster context use NAME");
     }

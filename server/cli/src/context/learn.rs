@@ -2,7 +2,7 @@
 //! over if a server is down.
 
 use super::edit::{EditError, edit};
-use super::{name_of, path_of};
+use super::{Context, name_of, path_of};
 use crate::args::Globals;
 use crate::client::ResponseMetadata;
 use crate::environment::Environment;
@@ -19,21 +19,14 @@ pub(crate) fn learn(
     metadata: &ResponseMetadata,
     responder_url: &str,
 ) -> Result<bool, EditError> {
-    let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(false) };
     if metadata.servers.is_empty() && metadata.removed.is_empty() {
         return Ok(false);
     }
-    let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
-    let name = super::read(&path).and_then(|config| name_of(globals, &config, &path));
-    let name = name.map_err(|failure| unknown(failure.message))?;
-    edit(&path, &name, |config| {
-        let Some(context) = config.contexts.get_mut(&name) else { return false };
-        let before = context.clone();
+    edit_current(globals, environment, |context| {
         if !metadata.servers.is_empty() {
             context.learned = merge_server_list(&context.learned, &metadata.servers, responder_url);
         }
         context.removed.extend(metadata.removed.iter().cloned());
-        *context != before
     })
 }
 
@@ -42,15 +35,7 @@ pub(crate) fn learn(
 /// # Errors
 /// Fails if the file cannot be edited.
 pub(crate) fn save_root_pin(globals: &Globals, environment: &Environment, pin: &str) -> Result<(), EditError> {
-    let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(()) };
-    let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
-    let name = super::read(&path).and_then(|config| name_of(globals, &config, &path));
-    let name = name.map_err(|failure| unknown(failure.message))?;
-    edit(&path, &name, |config| {
-        if let Some(context) = config.contexts.get_mut(&name) {
-            pin.clone_into(&mut context.ca_hash);
-        }
-    })
+    edit_current(globals, environment, |context| pin.clone_into(&mut context.ca_hash)).map(drop)
 }
 
 /// Updates the saved server URLs (`before`) to match those in a response (`metadata`), keeping
@@ -64,6 +49,24 @@ fn merge_server_list(before: &[String], metadata: &[String], responder_url: &str
         after[..=at].rotate_right(1);
     }
     after
+}
+
+/// Applies `change` to the context in use. Returns whether the context has changed.
+fn edit_current(
+    globals: &Globals,
+    environment: &Environment,
+    change: impl Fn(&mut Context),
+) -> Result<bool, EditError> {
+    let Some(path) = path_of(globals.config.as_deref(), environment) else { return Ok(false) };
+    let unknown = |reason: String| EditError::Unusable { path: path.display().to_string(), reason };
+    let name = super::read(&path).and_then(|config| name_of(globals, &config, &path));
+    let name = name.map_err(|failure| unknown(failure.message))?;
+    edit(&path, &name, |config| {
+        let Some(context) = config.contexts.get_mut(&name) else { return false };
+        let before = context.clone();
+        change(context);
+        *context != before
+    })
 }
 
 #[cfg(test)]

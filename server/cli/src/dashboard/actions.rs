@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use muster_proto::admin::v1::{
     ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, MaintainNodesRequest,
-    MaintenanceRequest, Node, NodeRequest, RevokeTokenRequest, maintain_nodes_request::Action as Maintain,
+    MaintenanceRequest, NodeRequest, RevokeTokenRequest, maintain_nodes_request::Action as Maintain,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -98,18 +98,6 @@ impl Undo {
             (Some(NodeAction::Unlock), _) => Some((NodeAction::Lock, "The machine is locked again.")),
             (Some(_), _) => None,
         }
-    }
-}
-
-/// Builds an approval request for `node`. The request includes the node's key fingerprint and the
-/// revision of its hardware facts, so that the server can reject it if either has changed.
-pub(super) fn approval(node: &Node) -> ApproveNodeRequest {
-    ApproveNodeRequest {
-        request_id: request_id(),
-        node: node.id.clone(),
-        key_fingerprint: node.key_fingerprint.clone(),
-        facts_revision: node.facts_revision,
-        ..ApproveNodeRequest::default()
     }
 }
 

@@ -100,29 +100,25 @@ impl FleetCache {
     /// Waits until the cache has synced once or the servers are found to be unreachable. Gives up
     /// after `INITIAL_SYNC_TIMEOUT`.
     pub(super) async fn first(&self) {
-        let mut changed = self.watch();
-        let is_present = || {
-            let records = self.read_records();
-            records.silent.is_some() || records.answered.is_some()
-        };
-        let wait = async { while !is_present() && changed.changed().await.is_ok() {} };
-        // After the timeout the page is shown anyway, and is updated later.
-        let _ = timeout(INITIAL_SYNC_TIMEOUT, wait).await;
+        self.wait_until(INITIAL_SYNC_TIMEOUT, |records| records.silent.is_some() || records.answered.is_some()).await;
     }
 
     /// Waits until the cache reflects the approval of the machines in `ids`, or
     /// `APPROVAL_SYNC_TIMEOUT` elapses. `refused` is the number of approvals that the server
     /// rejected, so that many machines may remain pending.
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
-        let mut changed = self.watch();
-        let is_present = || {
-            let records = self.read_records();
+        let is_reflected = |records: &Records| {
             let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
-            let waiting = nodes.filter(|node| node.phase() == Phase::PendingApproval).count();
-            waiting <= refused
+            nodes.filter(|node| node.phase() == Phase::PendingApproval).count() <= refused
         };
-        let wait = async { while !is_present() && changed.changed().await.is_ok() {} };
-        let _ = timeout(APPROVAL_SYNC_TIMEOUT, wait).await;
+        self.wait_until(APPROVAL_SYNC_TIMEOUT, is_reflected).await;
+    }
+
+    async fn wait_until(&self, limit: Duration, condition: impl Fn(&Records) -> bool) {
+        let mut changed = self.watch();
+        let wait = async { while !condition(&self.read_records()) && changed.changed().await.is_ok() {} };
+        // After the timeout the page is shown anyway, and is updated later.
+        let _ = timeout(limit, wait).await;
     }
 
     fn mark_unreachable(&self, failure: Failure) {

@@ -1,6 +1,5 @@
 //! Measurements of a host that runs or will run a server, and the findings derived from them.
 
-use std::fmt;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -37,16 +36,21 @@ pub enum HostInspection {
 }
 
 /// The role of this host in its fleet.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, strum::Display)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum HostRole {
     #[default]
+    #[strum(to_string = "a client machine, without a server")]
     User,
     /// The host is a server whose settings are invalid or unreadable, so it is unknown whether the
     /// server is running.
+    #[strum(to_string = "a server")]
     Server,
+    #[strum(to_string = "a server before its first start")]
     NewServer,
+    #[strum(to_string = "a stopped server")]
     StoppedServer,
+    #[strum(to_string = "a running server")]
     RunningServer,
 }
 
@@ -61,18 +65,6 @@ impl HostRole {
             HostInspection::Server(host) if host.has_data => Self::StoppedServer,
             HostInspection::Server(_) => Self::NewServer,
         }
-    }
-}
-
-impl fmt::Display for HostRole {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(match self {
-            Self::User => "a client machine, without a server",
-            Self::Server => "a server",
-            Self::NewServer => "a server before its first start",
-            Self::StoppedServer => "a stopped server",
-            Self::RunningServer => "a running server",
-        })
     }
 }
 

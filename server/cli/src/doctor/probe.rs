@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
-use muster_proto::admin::v1::{
-    Cluster, GetStatusRequest, ListClustersRequest, ListEventsRequest, ListNodesRequest, Status,
-};
+use muster_proto::admin::v1::{Cluster, ListEventsRequest, Status};
 
 use super::SkippedCheck;
 use super::fleet::{Endpoint, Fleet, User};
@@ -163,9 +161,7 @@ async fn probe_server(context: &Context, url: String, within: Duration) -> Serve
     let answer = if reached.connection == Connection::Accepted {
         let only = Context { servers: vec![url.clone()], learned: Vec::new(), ..context.clone() };
         match Session::from_context(&only, Some(within)) {
-            Ok(session) => {
-                session.call(async |client| client.fleet().get_status(GetStatusRequest::default()).await).await
-            }
+            Ok(session) => session.status().await,
             Err(failure) => Err(failure),
         }
     } else {
@@ -183,12 +179,12 @@ fn best_status(probed: &[ServerProbe]) -> Option<Status> {
 async fn fetch_lists(fleet: &mut Fleet, session: &Session) {
     let mut skipped = Vec::new();
     let mut missing = |about, failure: Failure| skipped.push(SkippedCheck { about, why: failure.message });
-    match session.call(async |client| client.clusters().list_clusters(ListClustersRequest::default()).await).await {
-        Ok(list) => fleet.clusters = list.items,
+    match session.clusters("").await {
+        Ok(list) => fleet.clusters = list,
         Err(failure) => missing("clusters", failure),
     }
-    match session.call(async |client| client.nodes().list_nodes(ListNodesRequest::default()).await).await {
-        Ok(list) => fleet.nodes = list.items,
+    match session.nodes_in("").await {
+        Ok(list) => fleet.nodes = list,
         Err(failure) => missing("machines", failure),
     }
     match session.events(&ListEventsRequest::default()).await {

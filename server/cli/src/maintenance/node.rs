@@ -56,7 +56,7 @@ async fn select_nodes(
         // Pool names are unique only within a cluster.
         let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
         let all = ListNodesRequest { cluster, pool, ..ListNodesRequest::default() };
-        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
+        nodes = session.nodes(&all).await?;
         let is_for = |node: &Node| match action {
             Action::Uncordon => step(node) != Step::Idle,
             _ => matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady),

@@ -122,10 +122,9 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
 }
 
 async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<RolloutPlan, Failure> {
-    let spinner = console.spinner("inspecting the cluster");
+    let _spinner = console.spinner("inspecting the cluster");
     let responses = session.call_slow(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
     let plan = first_message(responses).await?;
-    spinner.finish_and_clear();
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))
 }
 

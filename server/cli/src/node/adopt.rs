@@ -2,15 +2,14 @@
 
 use muster_cluster::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
 use muster_cluster::requirements::NOT_CHECKED;
-use muster_proto::admin::v1::{ListNodesRequest, Node, NodeRequest};
+use muster_proto::admin::v1::{Node, NodeRequest};
 use muster_proto::enrolment::v1::Phase;
 
 use super::args::AdoptArgs;
-use super::changed;
+use super::{change_each, changed};
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-use crate::show;
 
 /// Returns the message that the preflight check named `check` reported for `node`, if any. Returns
 /// `None` if the node has started to join or to be adopted.
@@ -32,21 +31,8 @@ pub(super) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let nodes = select(args, session, cluster, console).await?;
-    let mut refused = 0;
-    for node in &nodes {
-        match adopt(node, session).await {
-            Ok(after) => changed(&after, "is being adopted", console)?,
-            Err(failure) if nodes.len() == 1 => return Err(failure),
-            Err(failure) => {
-                refused += 1;
-                console.warn(&format!("{} was not adopted: {}", plain(show::label(node)), failure.message));
-            }
-        }
-    }
-    if refused > 0 {
-        let message = format!("{refused} of {} nodes were not adopted", nodes.len());
-        return Err(Failure::new(Exit::Conflict, message).with_next("muster get nodes"));
-    }
+    let report = |_: &Node, after: Node, console: &mut Console| changed(&after, "is being adopted", console);
+    change_each(&nodes, "adopted", async |node| adopt(node, session).await, report, console).await?;
     match nodes.as_slice() {
         [] => console.info("no machine is waiting for adoption"),
         [node] => console.next(&plain(&format!("muster wait node/{} --for phase=Ready", node.id))),
@@ -72,8 +58,7 @@ async fn select(
 ) -> Result<Vec<Node>, Failure> {
     let mut nodes = session.nodes_to_change(&args.nodes, cluster).await?;
     if args.all {
-        let all = ListNodesRequest { cluster: cluster.unwrap_or_default().to_owned(), ..ListNodesRequest::default() };
-        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
+        nodes = session.nodes_in(cluster.unwrap_or_default()).await?;
         let unknown = nodes.iter().filter(|node| is_unchecked(node)).count();
         if unknown > 0 {
             console.warn(&format!(

@@ -4,9 +4,9 @@
 use muster_cluster::names::check_subdomain;
 use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameSuggestion, Node};
 
-use super::approved;
+use super::{approval, approved};
 use crate::args::ApproveArgs;
-use crate::client::{Session, request_id};
+use crate::client::Session;
 use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -41,10 +41,6 @@ pub(crate) async fn run(
     let destination =
         target.unwrap_or(TargetPool { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() });
     let request = ApproveNodeRequest {
-        request_id: request_id(),
-        node: node.id.clone(),
-        key_fingerprint: node.key_fingerprint.clone(),
-        facts_revision: node.facts_revision,
         cluster: destination.cluster,
         pool: destination.pool,
         name,
@@ -52,6 +48,7 @@ pub(crate) async fn run(
         alongside: args.alongside,
         undo: args.undo,
         force: args.force,
+        ..approval(&node)
     };
     let after = session.call(async |client| client.nodes().approve_node(request.clone()).await).await?;
     approved(&after, console)?;
@@ -73,7 +70,7 @@ async fn offer(node: &Node, to: Option<&TargetPool>, session: &Session) -> Resul
     let Some(to) = to.filter(|_| node.offer.is_some()) else { return Ok(node.offer.clone()) };
     let request =
         ListNodesRequest { node: node.id.clone(), suggest_name_for: to.path(), ..ListNodesRequest::default() };
-    let found = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+    let found = session.nodes(&request).await?;
     Ok(found.into_iter().find(|found| found.id == node.id).and_then(|found| found.offer))
 }
 

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::{ApproveNodeRequest, ApproveNodesRequest, ListClustersRequest, ListNodesRequest, Node};
+use muster_proto::admin::v1::{ApproveNodeRequest, ApproveNodesRequest, Node};
 
 use super::approved;
 use super::recognised::{Fingerprints, RecognisedMachine, partial_matches, recognised_machines};
@@ -24,11 +24,9 @@ pub(crate) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let clusters = ListClustersRequest { cluster: cluster.unwrap_or_default().to_owned(), ..Default::default() };
-    let clusters = session.call(async |client| client.clusters().list_clusters(clusters.clone()).await).await?;
-    let specs: Vec<ClusterSpec> = clusters.items.iter().map(show::spec).collect();
-    let mut nodes =
-        session.call(async |client| client.nodes().list_nodes(ListNodesRequest::default()).await).await?.items;
+    let clusters = session.clusters(cluster.unwrap_or_default()).await?;
+    let specs: Vec<ClusterSpec> = clusters.iter().map(show::spec).collect();
+    let mut nodes = session.nodes_in("").await?;
     // A machine that differs from its entry in the cluster file has no cluster assigned.
     let is_selected = |name: &str| cluster.is_none() || name.is_empty() || specs.iter().any(|spec| spec.name == name);
     nodes.retain(|node| is_selected(&node.cluster));

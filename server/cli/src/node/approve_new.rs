@@ -9,9 +9,9 @@ use muster_proto::enrolment::v1::Phase;
 
 use super::approve::{TargetPool, target};
 use super::approve_known::{approve_each, read_fingerprints};
-use super::{Fingerprints, has_labels};
+use super::{Fingerprints, approval, has_labels};
 use crate::args::ApproveArgs;
-use crate::client::{Session, request_id};
+use crate::client::Session;
 use crate::console::{Console, Table, plain};
 use crate::exit::{Exit, Failure};
 
@@ -55,7 +55,7 @@ pub(crate) async fn run(
 async fn waiting(session: &Session, suggest_name_for: String) -> Result<BTreeMap<String, Node>, Failure> {
     let request =
         ListNodesRequest { phase: Phase::PendingApproval.into(), suggest_name_for, ..ListNodesRequest::default() };
-    let nodes = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+    let nodes = session.nodes(&request).await?;
     // A node restored from a backup is also in this phase, but has no machine yet.
     let machines = nodes.into_iter().filter(|node| node.phase() == Phase::PendingApproval && node.name.is_empty());
     Ok(machines.map(|node| (node.id.clone(), node)).collect())
@@ -148,14 +148,10 @@ impl Candidate {
 
     fn approval(&self) -> ApproveNodeRequest {
         ApproveNodeRequest {
-            request_id: request_id(),
-            node: self.machine.id.clone(),
-            key_fingerprint: self.machine.key_fingerprint.clone(),
-            facts_revision: self.machine.facts_revision,
             cluster: self.to.cluster.clone(),
             pool: self.to.pool.clone(),
             name: self.name.clone(),
-            ..ApproveNodeRequest::default()
+            ..approval(&self.machine)
         }
     }
 }

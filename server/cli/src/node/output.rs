@@ -5,7 +5,7 @@ use muster_cluster::{Facts, condition::NodeCondition};
 use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
-use crate::console::{CellColour, Table, age, age_since, format_timestamp, plain, span};
+use crate::console::{CellColour, Table, age, format_timestamp, plain, span, timestamp};
 use crate::show::{Columns, Fields};
 use crate::verdict::disconnected_reason;
 use crate::{cluster::output::condition, maintenance, show};
@@ -197,9 +197,6 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
 /// Adds a section that lists the node's CSRs, each with the bootstrap token that it used and its
 /// approval decision.
 fn requests(fields: &mut Fields, node: &Node) {
-    if node.requests.is_empty() {
-        return;
-    }
     let mut table = Table::new(["REQUEST", "TOKEN", "JUDGED", "AT", "UID", "DIGEST"]);
     for request in &node.requests {
         let judged = match (&request.held_until, request.held, request.approved) {
@@ -217,7 +214,7 @@ fn requests(fields: &mut Fields, node: &Node) {
             request.digest.clone(),
         ]);
     }
-    fields.section("Certificate requests").block(&table.render(false));
+    fields.table("Certificate requests", &table);
 }
 
 fn maintenance(node: &Node) -> String {
@@ -249,15 +246,12 @@ pub(crate) fn add_reported_facts(fields: &mut Fields, node: &Node) {
 }
 
 fn steps(fields: &mut Fields, steps: &[StepStatus]) {
-    if steps.is_empty() {
-        return;
-    }
     let mut table = Table::new(["STEP", "STATE", "PHASE", "ELAPSED"]);
     for step in steps {
         let elapsed = if step.started.is_some() { span(step.elapsed_ms / 1000) } else { String::new() };
         table.row([step.id.clone(), step.state().as_str_name().to_owned(), step.phase.clone(), elapsed]);
     }
-    fields.section("Steps").block(&table.render(false));
+    fields.table("Steps", &table);
 }
 
 fn failure(fields: &mut Fields, node: &Node, now: Timestamp) {
@@ -275,20 +269,16 @@ fn failure(fields: &mut Fields, node: &Node, now: Timestamp) {
 }
 
 fn timeline(fields: &mut Fields, node: &Node, now: Timestamp) {
-    if node.timeline.is_empty() {
-        return;
-    }
     let mut table = Table::new(["PHASE", "ENTERED", "TOOK"]);
     for phase in &node.timeline {
-        let entered_s = i64::try_from(phase.entered_unix_ms / 1000).unwrap_or(i64::MAX);
+        let entered = timestamp(phase.entered_unix_ms);
         let took = match phase.left_unix_ms {
-            0 => format!("{} so far", age_since(entered_s, now)),
+            0 => format!("{} so far", age(Some(&entered), now)),
             left => span(left.saturating_sub(phase.entered_unix_ms) / 1000),
         };
-        let entered = muster_proto::Timestamp { seconds: entered_s, nanos: 0 };
         table.row([phase.phase().as_str_name().to_owned(), format_timestamp(Some(&entered)), took]);
     }
-    fields.section("Timeline").block(&table.render(false));
+    fields.table("Timeline", &table);
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use muster_cluster::{ClusterSpec, NodeName, Role, claim};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use muster_trust::Pin;
 
-use crate::client::request_id;
+use super::approval;
 
 /// Key fingerprints by node name, as read from the machines' consoles.
 pub(crate) type Fingerprints = BTreeMap<String, Pin>;
@@ -131,15 +131,11 @@ impl RecognisedMachine<'_> {
     pub(crate) fn approval(&self) -> ApproveNodeRequest {
         let Self { machine, name, replaces, .. } = self;
         ApproveNodeRequest {
-            request_id: request_id(),
-            node: machine.id.clone(),
-            key_fingerprint: machine.key_fingerprint.clone(),
-            facts_revision: machine.facts_revision,
             cluster: machine.cluster.clone(),
             pool: machine.pool.clone(),
             name: (*name).to_owned(),
             replace: *replaces,
-            ..ApproveNodeRequest::default()
+            ..approval(machine)
         }
     }
 }

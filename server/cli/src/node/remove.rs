@@ -1,18 +1,15 @@
 //! `muster node remove` and `muster node replace`: prints a plan, requests the removal and follows
 //! it. The removal runs on the servers, so it continues if this command is interrupted.
 
-use muster_proto::admin::v1::{
-    ApproveNodeRequest, ListNodesRequest, Node, NodeRequest, RemoveNodesRequest, RemoveNodesResponse,
-};
-use muster_proto::enrolment::v1::Phase;
+use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest, RemoveNodesRequest, RemoveNodesResponse};
 
-use super::{NodeAction, changed, confirm_nodes, select_nodes};
+use super::{NodeAction, approval, change_each, changed, confirm_nodes, select_nodes};
 use crate::args::{NodeArgs, RemovalArgs, RemoveNodeArgs, ReplaceNodeArgs};
 use crate::client::{Client, Session, request_id};
 use crate::command::fingerprint::confirm_node_fingerprint;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure, optional};
-use crate::{operation, show};
+use crate::operation;
 
 /// Checks whether the node's removal has started and not finished.
 pub(crate) fn is_being_removed(node: &Node) -> bool {
@@ -75,19 +72,13 @@ pub(super) async fn replace(
         }
     };
     confirm_node_fingerprint(&machine, args.fingerprint.as_deref(), is_unattended, console)?;
-    let approval = ApproveNodeRequest {
-        node: machine.id.clone(),
-        key_fingerprint: machine.key_fingerprint.clone(),
-        facts_revision: machine.facts_revision,
-        name: args.name.clone().unwrap_or_default(),
-        ..ApproveNodeRequest::default()
-    };
+    let name = args.name.clone().unwrap_or_default();
+    let approval = ApproveNodeRequest { request_id: String::new(), name, ..approval(&machine) };
     remove(&[old], Some(approval), &args.removal, session, console).await
 }
 
 async fn only_waiting_machine(session: &Session) -> Result<Node, Failure> {
-    let request = ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() };
-    let mut waiting = session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+    let mut waiting = session.pending_nodes().await?;
     match (waiting.len(), waiting.pop()) {
         (1, Some(machine)) => Ok(machine),
         (_, None) => Err(Failure::new(Exit::Conflict, "no machine is pending approval")
@@ -151,24 +142,17 @@ async fn remove(
 /// Drops the records of `nodes`. A rejection does not stop the others.
 async fn forget(nodes: &[Node], args: &RemovalArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     confirm_nodes("Forget", nodes, args.yes, console)?;
-    let mut refused = 0;
-    for node in nodes {
+    let call = async |node: &Node| {
         let (reason, force) = (args.reason.clone().unwrap_or_default(), args.drain.force);
         let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force };
-        match session.call(async |client| client.nodes().forget_node(request.clone()).await).await {
-            Ok(after) => {
-                changed(&after, "forgotten", console)?;
-                console.next(&plain(&hint_after_forgetting(node)));
-            }
-            Err(failure) if nodes.len() == 1 => return Err(failure),
-            Err(failure) => {
-                refused += 1;
-                console.warn(&format!("{} was not forgotten: {}", plain(show::label(node)), failure.message));
-            }
-        }
-    }
-    let failure = Failure::new(Exit::Conflict, format!("{refused} of {} nodes were not forgotten", nodes.len()));
-    if refused == 0 { Ok(Exit::Done) } else { Err(failure.with_next("muster get nodes")) }
+        session.call(async |client| client.nodes().forget_node(request.clone()).await).await
+    };
+    let report = |node: &Node, after: Node, console: &mut Console| {
+        changed(&after, "forgotten", console)?;
+        console.next(&plain(&hint_after_forgetting(node)));
+        Ok(())
+    };
+    change_each(nodes, "forgotten", call, report, console).await.map(|()| Exit::Done)
 }
 
 /// Returns the hint printed after a node is forgotten. It includes the node's cluster, pool and

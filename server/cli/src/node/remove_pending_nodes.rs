@@ -3,8 +3,7 @@
 
 use std::net::IpAddr;
 
-use muster_proto::admin::v1::{ListNodesRequest, Node, RemovePendingNodesRequest};
-use muster_proto::enrolment::v1::Phase;
+use muster_proto::admin::v1::{Node, RemovePendingNodesRequest};
 
 use crate::args::RemoveNodeArgs;
 use crate::client::{Session, request_id};
@@ -12,8 +11,7 @@ use crate::console::Console;
 use crate::exit::{Exit, Failure};
 
 pub(crate) async fn run(args: &RemoveNodeArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let waiting = ListNodesRequest { phase: Phase::PendingApproval.into(), ..ListNodesRequest::default() };
-    let waiting = session.call(async |client| client.nodes().list_nodes(waiting.clone()).await).await?.items;
+    let waiting = session.pending_nodes().await?;
     let is_selected = |node: &Node| {
         let from = node.from.parse::<IpAddr>();
         from.is_ok_and(|from| args.from.is_none_or(|network| network.contains(&from.to_canonical())))

@@ -57,7 +57,7 @@ async fn select_nodes(args: &RetryArgs, session: &Session, cluster: Option<&str>
             return Err(Failure::new(Exit::Conflict, format!("no pool {pool:?}")).with_next("muster get pools"));
         }
         let all = ListNodesRequest { cluster: show::cluster_name(&cluster), pool, ..ListNodesRequest::default() };
-        nodes = session.call(async |client| client.nodes().list_nodes(all.clone()).await).await?.items;
+        nodes = session.nodes(&all).await?;
         nodes.retain(|node| has_labels(node, args.selector.as_ref()) && RETRY.applies_to(node));
     }
     Ok(nodes)

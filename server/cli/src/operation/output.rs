@@ -71,8 +71,6 @@ pub(super) fn fields(operation: &Operation) -> Fields {
     for target in &operation.targets {
         table.row([target.node_name.clone(), target.outcome().as_str_name().to_owned(), target.message.clone()]);
     }
-    if !operation.targets.is_empty() {
-        fields.section("Nodes").block(&table.render(false));
-    }
+    fields.table("Nodes", &table);
     fields
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::console::plain;
+use crate::console::{Table, plain};
 
 /// Minimum width of the name column, so that a command's output is aligned consistently.
 const NAME_MIN: usize = 16;
@@ -42,6 +42,13 @@ impl Fields {
     pub(crate) fn block(&mut self, text: &str) -> &mut Self {
         self.lines.push(Row::Block(text.to_owned()));
         self
+    }
+
+    /// Adds a section that consists of `table`, unless the table has no rows.
+    pub(crate) fn table(&mut self, title: &str, table: &Table) {
+        if !table.is_empty() {
+            self.section(title).block(&table.render(false));
+        }
     }
 
     fn put(&mut self, depth: usize, name: &'static str, value: String) -> &mut Self {

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use muster_proto::admin::v1::{CertificateExpiry, Status};
 
 use super::{Fields, Voters, server_table};
-use crate::console::{Table, age, span};
+use crate::console::{Table, age, span, time_left};
 use crate::exit::Exit;
 use crate::verdict::Verdict;
 
@@ -71,25 +71,19 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         .add("Clock", clock(status, now))
         .add("Agents", format!("{} connected", status.connected_agents))
         .add("Tokens", format!("{} live", status.tokens_live));
-    if !status.servers.is_empty() {
-        fields.section("Servers").block(&server_table(&status.servers, false, now).render(false));
+    fields.table("Servers", &server_table(&status.servers, false, now));
+    let mut table = Table::new(["ROLE", "PHASE", "NODES"]);
+    for phase in &status.nodes {
+        let name = phase.phase().as_str_name();
+        let name = if phase.disconnected { format!("Disconnected (was {name})") } else { name.to_owned() };
+        table.row([phase.role.clone(), name, phase.count.to_string()]);
     }
-    if !status.nodes.is_empty() {
-        let mut table = Table::new(["ROLE", "PHASE", "NODES"]);
-        for phase in &status.nodes {
-            let name = phase.phase().as_str_name();
-            let name = if phase.disconnected { format!("Disconnected (was {name})") } else { name.to_owned() };
-            table.row([phase.role.clone(), name, phase.count.to_string()]);
-        }
-        fields.section("Nodes").block(&table.render(false));
+    fields.table("Nodes", &table);
+    let mut table = Table::new(["CERTIFICATE", "EXPIRES-IN"]);
+    for certificate in &status.certificates {
+        table.row([certificate.name.clone(), expires_in(certificate, now)]);
     }
-    if !status.certificates.is_empty() {
-        let mut table = Table::new(["CERTIFICATE", "EXPIRES-IN"]);
-        for certificate in &status.certificates {
-            table.row([certificate.name.clone(), expires_in(certificate, now)]);
-        }
-        fields.section("Certificates").block(&table.render(false));
-    }
+    fields.table("Certificates", &table);
     fields
 }
 
@@ -103,13 +97,7 @@ fn last_backup(status: &Status, now: Timestamp) -> String {
 }
 
 fn expires_in(certificate: &CertificateExpiry, now: Timestamp) -> String {
-    match &certificate.not_after {
-        None => String::new(),
-        Some(at) => match u64::try_from(at.seconds - now.as_second()) {
-            Ok(left) if left > 0 => span(left),
-            _ => "expired".to_owned(),
-        },
-    }
+    certificate.not_after.as_ref().map(|at| time_left(at, now)).unwrap_or_default()
 }
 
 /// Describes the clock skew between the server and this machine, a common cause of "not yet valid"

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use muster_proto::admin::v1::{Token, token::State as TokenState};
 
-use crate::console::{CellColour, Table, age, span};
+use crate::console::{CellColour, Table, age, time_left};
 use crate::show::Columns;
 
 const COLUMNS: Columns =
@@ -43,13 +43,7 @@ pub(crate) fn token_table(tokens: &[Token], wide: bool, now: Timestamp) -> Table
 
 /// Formats the time left rather than the expiry date, so that an expired token cannot look valid.
 fn ttl(token: &Token, now: Timestamp) -> String {
-    match &token.expires {
-        None => "never".to_owned(),
-        Some(expires) => match u64::try_from(expires.seconds.saturating_sub(now.as_second())) {
-            Ok(left) if left > 0 => span(left),
-            _ => "expired".to_owned(),
-        },
-    }
+    token.expires.as_ref().map_or_else(|| "never".to_owned(), |at| time_left(at, now))
 }
 
 fn highlight(token: &Token) -> Option<CellColour> {

@@ -59,7 +59,5 @@ pub(crate) fn add_conditions(fields: &mut Fields, all: &[Condition], now: Timest
         let (status, age) = (it.status().as_str_name().to_owned(), age(it.last_transition_time.as_ref(), now));
         table.row([it.r#type.clone(), status, it.reason.clone(), age, it.nodes.join(","), it.message.clone()]);
     }
-    if !all.is_empty() {
-        fields.section("Conditions").block(&table.render(false));
-    }
+    fields.table("Conditions", &table);
 }

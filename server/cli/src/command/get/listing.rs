@@ -8,7 +8,7 @@ use muster_proto::admin::v1::{Cluster, ClusterLock, EtcdSnapshot, Event, Job, Ki
 use serde::Serialize;
 
 use crate::args::Format;
-use crate::console::{Console, Document, Table, json_line, plain, yaml};
+use crate::console::{Console, Document, Items, Table, json_line, plain, yaml};
 use crate::exit::Failure;
 use crate::show::{self, PoolItem};
 
@@ -255,11 +255,6 @@ impl Item for Event {
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
         show::event_table(items, wide, now)
     }
-}
-
-#[derive(Serialize)]
-struct Items<'a, T> {
-    items: &'a [T],
 }
 
 /// Prints a list of resources. If `single` is set and there is exactly one resource, JSON and YAML
