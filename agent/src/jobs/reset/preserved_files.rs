@@ -19,8 +19,6 @@ const BACKUP_DIR: &str = "/var/lib/muster-agent-kept/files";
 /// A marker file that exists once the pre-join backup is complete.
 const COMPLETE_MARKER: &str = "/var/lib/muster-agent-kept/whole";
 const ALL: &str = "/var/lib/muster-agent-kept";
-/// The static Pod backup directory of older agent versions.
-const LEGACY_POD_BACKUP_DIR: &str = "/etc/kubernetes/manifests-kept";
 
 const KUBELET: &str = "/var/lib/kubelet";
 
@@ -104,24 +102,19 @@ fn back_up(host: &dyn Host, directory: &str, should_back_up: PathFilter<'_>) -> 
 /// Restores the backed-up files that are missing from their original paths. Keeps the backup until
 /// [`delete_backup`] is called.
 pub(crate) fn restore(host: &dyn Host) -> io::Result<()> {
-    for (backup_dir, directory) in [(BACKUP_DIR, ""), (LEGACY_POD_BACKUP_DIR, manifests::MANIFESTS)] {
-        walk(host, backup_dir, "", &mut |path, kind| {
-            let to = format!("{directory}/{path}");
-            if !host.exists(&to) {
-                host.copy(&format!("{backup_dir}/{path}"), &to, kind).map_err(at(&to))?;
-            }
-            Ok(true)
-        })?;
-    }
-    Ok(())
+    walk(host, BACKUP_DIR, "", &mut |path, kind| {
+        let to = format!("/{path}");
+        if !host.exists(&to) {
+            host.copy(&format!("{BACKUP_DIR}/{path}"), &to, kind).map_err(at(&to))?;
+        }
+        Ok(true)
+    })
 }
 
 /// Deletes the backup of user-provided files. Call this only when no file remains to be restored
 /// and no reset will follow.
 pub(crate) fn delete_backup(host: &dyn Host) {
-    if let Err(error) =
-        [COMPLETE_MARKER, ALL, LEGACY_POD_BACKUP_DIR].into_iter().try_for_each(|path| host.remove_all(path))
-    {
+    if let Err(error) = [COMPLETE_MARKER, ALL].into_iter().try_for_each(|path| host.remove_all(path)) {
         tracing::warn!(%error, "cannot delete the backup in {ALL}");
     }
 }

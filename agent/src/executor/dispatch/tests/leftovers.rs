@@ -43,9 +43,10 @@ async fn preexisting_static_pod_survives_reset() {
     assert_eq!((host.read(vip).unwrap(), host.has(api)), (b"kind: Pod".to_vec(), false));
     // Simulate an agent crash during the reset.
     host.remove(vip).unwrap();
-    host.write_atomic("/etc/kubernetes/manifests-kept/kube-vip.yaml", 0o600, b"kind: Pod").unwrap();
+    let kept = format!("/var/lib/muster-agent-kept/files{vip}");
+    host.write_atomic(&kept, 0o600, b"kind: Pod").unwrap();
     execute(&host, job()).await;
-    assert!(host.has(vip) && !host.has("/etc/kubernetes/manifests-kept/kube-vip.yaml"));
+    assert!(host.has(vip) && !host.has(&kept));
 }
 
 #[tokio::test]
