@@ -53,6 +53,12 @@ pub struct Call {
 }
 
 impl Call {
+    /// Creates a call that has no input and cannot be stopped before `limit`.
+    pub(crate) fn new(program: &'static str, arguments: &[&str], limit: Duration) -> Self {
+        let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
+        Self { program, arguments, stdin: None, limit, stop: CancellationToken::new() }
+    }
+
     /// Returns whether this command runs kubeadm or a package manager. Killing such a command would
     /// leave the machine partially modified.
     fn is_critical(&self) -> bool {

@@ -386,38 +386,25 @@ impl Session {
             Event::Preflight(report) => {
                 let report = self.mask_partial_upgrade(*report);
                 self.send_preflight(report);
-                Ok(())
             }
-            Event::Unready(failed) => {
-                self.on_readiness(failed);
-                Ok(())
-            }
-            Event::VirtualIps(statuses) => {
-                self.on_virtual_ips(statuses);
-                Ok(())
-            }
-            Event::KubeletDown(down) => {
-                self.on_kubelet(down);
-                Ok(())
-            }
+            Event::Unready(failed) => self.on_readiness(failed),
+            Event::VirtualIps(statuses) => self.on_virtual_ips(statuses),
+            Event::KubeletDown(down) => self.on_kubelet(down),
             // An installation has begun since the request. The old key stays valid until the new one is used.
-            Event::Renewed(Ok(_)) if !self.may_rotate_key() => {
-                self.clocks.renew.mark_failed();
-                Ok(())
-            }
+            Event::Renewed(Ok(_)) if !self.may_rotate_key() => self.clocks.renew.mark_failed(),
             Event::Renewed(Ok(identity)) => {
                 tracing::info!(generation = identity.generation, "certificate renewed");
                 self.update_identity(identity)?;
                 // Reconnect: the new certificate takes effect with its first use.
                 self.link = None;
-                self.step(Input::Detached)
+                self.step(Input::Detached)?;
             }
             Event::Renewed(Err(error)) => {
                 tracing::warn!(error, "the certificate could not be renewed; trying again");
                 self.clocks.renew.mark_failed();
-                Ok(())
             }
         }
+        Ok(())
     }
 
     fn update_identity(&mut self, mut identity: Identity) -> Result<(), Error> {

@@ -28,32 +28,22 @@ const NEXT_ROOT_OPTIONS: &std::ffi::CStr = c"mode=0755,size=64m";
 
 pub(super) fn run(args: &InstallArgs) -> ExitCode {
     let done = if args.next_root { install_into_next_root() } else { install(args) };
-    let (code, message) = done.map_or_else(InstallError::into_code_and_message, |message| (0, message));
+    let (code, message) = match done {
+        Ok(message) => (0, message),
+        Err(InstallError::Settings(error)) => (error.exit_code(), error.to_string()),
+        Err(InstallError::Target(error @ ServiceError::Unsupported(_))) => (3, error.to_string()),
+        Err(error) => (1, error.to_string()),
+    };
     exit_with_message(code, &message)
 }
 
 /// An installation error.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 enum InstallError {
     Settings(SettingsError),
-    Target(ServiceError),
+    Target(#[from] ServiceError),
     Service(String),
-}
-
-impl From<ServiceError> for InstallError {
-    fn from(error: ServiceError) -> Self {
-        Self::Target(error)
-    }
-}
-
-impl InstallError {
-    fn into_code_and_message(self) -> (u8, String) {
-        match self {
-            Self::Settings(error) => (error.exit_code(), error.to_string()),
-            Self::Target(error @ ServiceError::Disk(..)) => (1, error.to_string()),
-            Self::Service(why) => (1, why),
-            Self::Target(error @ ServiceError::Unsupported(_)) => (3, error.to_string()),
-        }
-    }
 }
 
 fn install(args: &InstallArgs) -> Result<String, InstallError> {

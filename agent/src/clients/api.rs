@@ -14,7 +14,7 @@ use tonic::codegen::http::Method;
 use super::ClusterHost;
 use crate::report::{Failure, NodeObservation, Tristate};
 
-pub(crate) use https::{send, send_to};
+pub(crate) use https::send;
 pub(crate) use kubeconfig::{certificates, server_address, with_server};
 
 /// Path of the admin kubeconfig on a control-plane node. It points to the control plane endpoint.

@@ -12,7 +12,7 @@ use crate::report::{EtcdMembers, Failure};
 #[async_trait]
 impl ClusterHost for Machine {
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
-        api::send(self, kubeconfig, request).await
+        api::send(self, kubeconfig, None, request).await
     }
 
     async fn etcd_revision(&self) -> Result<u64, EtcdError> {

@@ -29,6 +29,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use muster_cluster::Cause;
+use muster_common::files;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 
@@ -110,68 +111,33 @@ impl From<Simulator> for Executor {
 
 #[async_trait::async_trait]
 impl SimulatedMachine for Simulator {
-    fn has_fault(&self, name: &str) -> bool {
-        self.has_fault(name)
-    }
-
     fn cluster_faults(&self) -> String {
         self.reported_faults()
-    }
-
-    fn clean(&self, state_dir: &Path) {
-        self.clean(state_dir);
-    }
-
-    fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
-        self.preflight(joined, kubernetes_version)
     }
 
     fn control_plane(&self) -> ControlPlane {
         self.control_plane()
     }
 
-    fn stamp(&self) -> u64 {
-        self.stamp()
-    }
-
-    fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
-        self.evidence(key, kind, state_dir)
-    }
-
-    async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
-        self.execute(job, reporter).await
-    }
-}
-
-impl Simulator {
-    /// Creates a simulated kubeadm with these options.
-    pub fn new(options: Options) -> Self {
-        Self { options: Arc::new(options), applied: Arc::default() }
-    }
-
-    fn faults(&self) -> Option<String> {
-        self.options.faults.as_ref().and_then(|file| std::fs::read_to_string(file).ok())
-    }
-
-    pub(crate) fn has_fault(&self, check: &str) -> bool {
+    fn has_fault(&self, check: &str) -> bool {
         self.faults().is_some_and(|text| text.split_whitespace().any(|word| word == check))
     }
 
-    /// Returns the text after the prefix `key` (such as `Runs=`) in the first matching word of the
-    /// fault injection file.
-    fn fault_value(&self, key: &str) -> Option<String> {
-        self.faults()?.split_whitespace().find_map(|word| word.strip_prefix(key)).map(str::to_owned)
-    }
-
-    /// Returns a hash of the file [`Options::faults`], for detecting changes to the injected
-    /// faults. Returns 0 if the file does not exist.
-    pub(crate) fn stamp(&self) -> u64 {
-        self.faults().map_or(0, |text| host::change_hash(&text))
+    /// Simulates an administrator cleaning the machine before it joins as another node.
+    fn clean(&self, state_dir: &Path) {
+        for (what, file) in [("certificates", &self.options.certificates), ("versions", &self.options.versions)] {
+            if let Some(Err(error)) = file.as_deref().map(files::remove) {
+                tracing::warn!(%error, "cannot delete the simulated {what}");
+            }
+        }
+        if let Err(failure) = self.store_configuration(None).and(log(state_dir, CLEANED)) {
+            tracing::warn!("{}", failure.message);
+        }
     }
 
     /// Returns the preflight report of a simulated machine whose binaries match the cluster's
     /// version.
-    pub(crate) fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
+    fn preflight(&self, joined: bool, kubernetes_version: Option<&str>) -> Preflight {
         let known = kubernetes_version.filter(|version| !version.is_empty());
         let runs = self.fault_value("Runs=");
         let version = runs.as_deref().or(known).unwrap_or(&self.options.kubernetes_version).to_owned();
@@ -206,8 +172,14 @@ impl Simulator {
         report
     }
 
+    /// Returns a hash of the file [`Options::faults`], for detecting changes to the injected
+    /// faults. Returns 0 if the file does not exist.
+    fn stamp(&self) -> u64 {
+        self.faults().map_or(0, |text| host::change_hash(&text))
+    }
+
     /// Determines from the simulation log how far an interrupted job got.
-    pub(crate) fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
+    fn evidence(&self, key: &Key, kind: JobKind, state_dir: &Path) -> Evidence {
         let done = is_logged(state_dir, &log_line(key));
         let prepared = done || matches!(kind, JobKind::JoinEtcd | JobKind::JoinFinish);
         let answer = if done { Tristate::Yes } else { Tristate::No };
@@ -224,17 +196,8 @@ impl Simulator {
         }
     }
 
-    /// Simulates an administrator cleaning the machine before it joins as another node.
-    pub(crate) fn clean(&self, state_dir: &Path) {
-        self.delete_certificates();
-        self.delete_versions();
-        if let Err(failure) = self.store_configuration(None).and(log(state_dir, CLEANED)) {
-            tracing::warn!("{}", failure.message);
-        }
-    }
-
     /// Simulates a job.
-    pub(crate) async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
+    async fn execute(&self, job: Job, reporter: &JobReporter) -> JobResult {
         if job.kind == JobKind::TakeSnapshot {
             let version = self.api_server_version().unwrap_or_else(|| job.kubernetes_version.clone());
             return etcd_backup::take(etcd_backup::Source::Simulated(&version), &job, reporter).await;
@@ -267,16 +230,29 @@ impl Simulator {
             Err(_) if job.stop.is_cancelled() => return JobResult::Stopped,
             Err(failure) => return JobResult::Failed(failure),
         }
-        if let Err(failure) = self.create_certificates(&job, reporter).await {
-            return JobResult::Failed(failure);
-        }
-        if let Err(failure) = self.maintain(&job, reporter).await {
-            return JobResult::Failed(failure);
-        }
-        match self.configure(&job, reporter).await {
-            Ok(()) => self.finish(&job),
-            Err(failure) => JobResult::Failed(failure),
-        }
+        let effects = async {
+            self.create_certificates(&job, reporter).await?;
+            self.maintain(&job, reporter).await?;
+            self.configure(&job, reporter).await
+        };
+        effects.await.map_or_else(JobResult::Failed, |()| self.finish(&job))
+    }
+}
+
+impl Simulator {
+    /// Creates a simulated kubeadm with these options.
+    pub fn new(options: Options) -> Self {
+        Self { options: Arc::new(options), applied: Arc::default() }
+    }
+
+    fn faults(&self) -> Option<String> {
+        self.options.faults.as_ref().and_then(|file| std::fs::read_to_string(file).ok())
+    }
+
+    /// Returns the text after the prefix `key` (such as `Runs=`) in the first matching word of the
+    /// fault injection file.
+    fn fault_value(&self, key: &str) -> Option<String> {
+        self.faults()?.split_whitespace().find_map(|word| word.strip_prefix(key)).map(str::to_owned)
     }
 
     fn enter(&self, phase: &str, job: &Job, reporter: &JobReporter) {

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
-
 use super::{Call, Host};
 use crate::host;
 
@@ -33,6 +31,17 @@ pub(crate) async fn version_line(host: &dyn Host, program: &'static str, argumen
 }
 
 pub(crate) fn mk_call(program: &'static str, arguments: &[&str]) -> Call {
-    let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    Call { program, arguments, stdin: None, limit: COMMAND_TIMEOUT, stop: CancellationToken::new() }
+    Call::new(program, arguments, COMMAND_TIMEOUT)
+}
+
+/// Runs a command that must succeed, and returns its standard output. The error names the command
+/// and quotes its last line.
+pub(crate) async fn run_checked(host: &dyn Host, call: Call) -> Result<String, String> {
+    let command = format!("{} {}", call.program, call.arguments.join(" "));
+    let why = match host.run(call, &mut |_| {}).await {
+        Ok(output) if output.succeeded() => return Ok(output.stdout.join("\n")),
+        Ok(output) => output.lines.last().cloned().unwrap_or_default(),
+        Err(error) => error.to_string(),
+    };
+    Err(format!("`{command}` failed: {why}"))
 }

@@ -24,7 +24,6 @@ use std::time::Duration;
 
 use muster_cluster::install::disk::Disk;
 use muster_cluster::{Cause, JobArgument};
-use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use crate::facts::disks;
@@ -32,8 +31,8 @@ use crate::host::{Call, Exit, Host, Output};
 use crate::identity::{Keyring, is_ephemeral};
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::Kubeadm;
-use crate::jobs::{Job, JobReporter, artifact, failed};
-use crate::report::{JobResult, Observations, Progress};
+use crate::jobs::{Job, JobReporter, artifact, done, failed};
+use crate::report::{JobResult, Progress};
 use image::Image;
 use record::{Digest, Record};
 use target::{Contents, Target};
@@ -79,7 +78,7 @@ pub(crate) async fn run(kubeadm: &Kubeadm, job: &Job, reporter: &JobReporter) ->
         return failed(Cause::InvalidConfiguration, "an agent that runs with --root cannot install an OS");
     };
     match installer.install(job, reporter).await {
-        Ok(summary) => JobResult::Succeeded(Observations { summary, ..Observations::default() }),
+        Ok(summary) => JobResult::Succeeded(done(summary)),
         Err(result) => result,
     }
 }
@@ -231,9 +230,8 @@ impl<'a> Installer<'a> {
     /// Runs a program to completion, whatever its exit code. The job is cancelled only between
     /// programs, so that it can always unmount the disk.
     async fn call(&self, program: &'static str, arguments: &[&str], stdin: &str) -> Result<Output, JobResult> {
-        let arguments = arguments.iter().map(|word| (*word).to_owned()).collect();
         let stdin = Some(Zeroizing::new(stdin.as_bytes().to_vec()));
-        let call = Call { program, arguments, stdin, limit: TOOL_TIMEOUT, stop: CancellationToken::new() };
+        let call = Call { stdin, ..Call::new(program, arguments, TOOL_TIMEOUT) };
         self.host.run(call, &mut |_| {}).await.map_err(cannot(format!("run {program}")))
     }
 

@@ -16,9 +16,9 @@ use crate::host::static_pods::ETCD;
 use crate::host::{Call, Exit, Host, change_hash};
 use crate::jobs::kubeadm::caches::NeedsRestartingCache;
 use crate::jobs::kubeadm::{Scrubber, logs};
-use crate::jobs::{Job, JobReporter, failed, virtual_ip};
+use crate::jobs::{Job, JobReporter, done, failed, virtual_ip};
 use crate::preflight::Finding;
-use crate::report::{JobResult, Observations};
+use crate::report::JobResult;
 
 /// Marker files for a required reboot. Debian, Ubuntu and Flatcar create the first, and SUSE the
 /// second.
@@ -70,7 +70,7 @@ pub(crate) async fn reboot(
         } else if undrained.is_some() {
             // The API may still be down, and waiting for it would delay other repairs.
             let summary = format!("the machine has rebooted, and has the boot id {boot_id}");
-            JobResult::Succeeded(Observations { summary, ..Observations::default() })
+            JobResult::Succeeded(done(summary))
         } else {
             wait_ready_after_reboot(host, cache, job, reporter, &boot_id).await
         }
@@ -103,10 +103,7 @@ async fn wait_ready_after_reboot(
     {
         tracing::warn!(%error, "cannot record that a reboot is still required; the machine may be rebooted again");
     }
-    JobResult::Succeeded(Observations {
-        summary: format!("its Node is Ready with the boot id {boot_id}"),
-        ..Observations::default()
-    })
+    JobResult::Succeeded(done(format!("its Node is Ready with the boot id {boot_id}")))
 }
 
 /// Returns a temporary condition that blocks a reboot, if any.
@@ -130,8 +127,7 @@ async fn trigger_reboot(
     reporter: &JobReporter,
     undrained: Option<UndrainedReboot>,
 ) -> JobResult {
-    let arguments = vec!["is-enabled".to_owned(), "kubelet".to_owned()];
-    let call = Call { program: "systemctl", arguments, stdin: None, limit: CALL_LIMIT, stop: job.stop.clone() };
+    let call = Call { stop: job.stop.clone(), ..Call::new("systemctl", &["is-enabled", "kubelet"], CALL_LIMIT) };
     if host.run(call, &mut |_| {}).await.is_ok_and(|output| output.stdout == ["disabled"]) {
         let message = "the kubelet would not start after a reboot: run `systemctl enable kubelet`";
         return failed(Cause::PreflightFailed, message.to_owned());
@@ -225,9 +221,7 @@ async fn needs_restarting(host: &dyn Host, cache: &NeedsRestartingCache) -> Opti
     if let Some((_, answer)) = last.filter(|(then, _)| *then == now) {
         return answer;
     }
-    let (arguments, stop) = (vec!["-r".to_owned()], CancellationToken::new());
-    let output =
-        host.run(Call { program: PROGRAM, arguments, stdin: None, limit: CALL_LIMIT, stop }, &mut |_| {}).await.ok()?;
+    let output = host.run(Call::new(PROGRAM, &["-r"], CALL_LIMIT), &mut |_| {}).await.ok()?;
     // Exit code 1 can also mean failure. The messages may be localised, but the package list is
     // not.
     let packages: Vec<&str> = output.stdout.iter().filter_map(|line| line.strip_prefix("  * ")).collect();

@@ -18,8 +18,8 @@ use crate::jobs::kubeadm::call::{self, CallOutcome};
 use crate::jobs::kubeadm::membership::ETCD_DIR;
 use crate::jobs::kubeadm::runtime::listening_sockets;
 use crate::jobs::kubeadm::{Kubeadm, Scrubber};
-use crate::jobs::{Job, JobReporter, configuration, virtual_ip};
-use crate::report::{Failure, JobResult, Observations, Progress};
+use crate::jobs::{Job, JobReporter, configuration, done, virtual_ip};
+use crate::report::{Failure, JobResult, Progress};
 use guard::{ResetProof, Unproven};
 
 /// The timeout for `kubeadm reset`, which waits for the runtime to remove Pods.
@@ -169,10 +169,7 @@ impl Kubeadm {
             });
         }
         match self.undo(job, &Scrubber::new(&job.payload.scrub), reporter).await {
-            Ok(moved) => JobResult::Succeeded(Observations {
-                summary: moved.trim_start_matches("; ").to_owned(),
-                ..Observations::default()
-            }),
+            Ok(moved) => JobResult::Succeeded(done(moved.trim_start_matches("; ").to_owned())),
             Err(_) if job.stop.is_cancelled() => JobResult::Stopped,
             Err(error) => JobResult::Failed(Failure::unclean(Cause::ResetFailed, error.to_string())),
         }

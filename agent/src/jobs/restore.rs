@@ -279,8 +279,7 @@ async fn run(
     arguments: &[&str],
     stop: &CancellationToken,
 ) -> Result<Vec<String>, JobResult> {
-    let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    let call = Call { program, arguments, stdin: None, limit: COMMAND_TIMEOUT, stop: stop.clone() };
+    let call = Call { stop: stop.clone(), ..Call::new(program, arguments, COMMAND_TIMEOUT) };
     call::run(host, call, &Scrubber::default()).await
 }
 

@@ -351,8 +351,7 @@ impl Upgrade<'_> {
 
     /// Runs `program` and returns its stdout.
     pub(super) async fn run(&self, program: &'static str, arguments: &[&str]) -> Result<Vec<String>, JobResult> {
-        let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-        let call = Call { program, arguments: owned, stdin: None, limit: COMMAND_TIMEOUT, stop: self.job.stop.clone() };
+        let call = Call { stop: self.job.stop.clone(), ..Call::new(program, arguments, COMMAND_TIMEOUT) };
         run(self.host, call, &self.scrubber).await
     }
 

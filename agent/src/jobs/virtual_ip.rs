@@ -16,9 +16,9 @@ use std::time::Duration;
 use muster_cluster::virtual_ip::{Instance, Status};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 use crate::clients::api;
+use crate::host::commands::run_checked;
 use crate::host::static_pods::API;
 use crate::host::virtual_ips::{self, Entry};
 use crate::host::{Call, Host};
@@ -49,14 +49,7 @@ pub(crate) struct Desired {
 
 /// Runs a command, and returns its standard output.
 async fn run(host: &dyn Host, program: &'static str, arguments: &[&str]) -> Result<String, String> {
-    let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    let call = Call { program, arguments: owned, stdin: None, limit: COMMAND_TIMEOUT, stop: CancellationToken::new() };
-    let why = match host.run(call, &mut |_| {}).await {
-        Ok(output) if output.succeeded() => return Ok(output.stdout.join("\n")),
-        Ok(output) => output.lines.last().cloned().unwrap_or_default(),
-        Err(error) => error.to_string(),
-    };
-    Err(format!("`{program} {}` failed: {why}", arguments.join(" ")))
+    run_checked(host, Call::new(program, arguments, COMMAND_TIMEOUT)).await
 }
 
 fn write(host: &dyn Host, path: &str, mode: u32, content: &str) -> Result<(), String> {

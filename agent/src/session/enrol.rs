@@ -286,7 +286,7 @@ impl<'a> EnrolmentClient<'a> {
                 Some(ResponseMessage::Superseded(superseded)) => {
                     // After a failure, the next enrolment request brings the message again.
                     let stopped = Box::pin(self.agent.stop_superseded(&superseded.node_id, superseded.removed_ms));
-                    stopped.await.map_err(|why| protocol_error(&why))?;
+                    stopped.await.map_err(protocol_error)?;
                 }
                 Some(ResponseMessage::Challenge(_)) => return Err(protocol_error("received 2 enrolment challenges")),
                 // An unknown message from a newer server is ignored.
@@ -304,7 +304,7 @@ impl<'a> EnrolmentClient<'a> {
         challenge: proto::Challenge,
         wrong_clock: Option<String>,
     ) -> Result<(proto::Proof, bool), LinkError> {
-        let csr_der = self.key.request().map_err(|error| protocol_error(&error.to_string()))?;
+        let csr_der = self.key.request().map_err(protocol_error)?;
         let (fleet, nonce) = (&challenge.fleet, &challenge.nonce);
         let subject = Subject::Enrolment { fleet, nonce, csr: &csr_der, sealing_key: &self.sealing_public_key };
         let device =
@@ -314,7 +314,7 @@ impl<'a> EnrolmentClient<'a> {
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none() && !waits_for_tpm);
         let wrong_clock = wrong_clock.unwrap_or_default();
         let refused_token = if token.is_some() { String::new() } else { self.refused_token.clone() };
-        let (was_node, was_attempt) = self.agent.last_node().map_err(|error| protocol_error(&error.to_string()))?;
+        let (was_node, was_attempt) = self.agent.last_node().map_err(protocol_error)?;
         let statement = proto::Statement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
@@ -325,8 +325,7 @@ impl<'a> EnrolmentClient<'a> {
             facts: Some(Facts { was_node, was_attempt, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
         }
         .encode_to_vec();
-        let signature =
-            statement::sign(self.key.pkcs8(), &statement).map_err(|error| protocol_error(&error.to_string()))?;
+        let signature = statement::sign(self.key.pkcs8(), &statement).map_err(protocol_error)?;
         let token = token.map(|token| wire::token_proof(token.prove(&statement)));
         Ok((proto::Proof { statement, signature, token }, is_late))
     }
@@ -368,8 +367,8 @@ impl<'a> EnrolmentClient<'a> {
         );
         identity.node_urls = issued.node_urls;
         identity.enrolment_urls = issued.enrolment_urls;
-        let chain = identity.chain().map_err(|error| protocol_error(&error.to_string()))?;
-        IdentityCell::new(self.key.with_chain(chain)).map_err(|error| protocol_error(&error.to_string()))?;
+        let chain = identity.chain().map_err(protocol_error)?;
+        IdentityCell::new(self.key.with_chain(chain)).map_err(protocol_error)?;
         Ok(identity)
     }
 }
@@ -386,6 +385,6 @@ fn is_token_rejection(refused: &proto::Refused) -> bool {
     )
 }
 
-fn protocol_error(what: &str) -> LinkError {
-    LinkError::Protocol(what.to_owned())
+fn protocol_error(what: impl std::fmt::Display) -> LinkError {
+    LinkError::Protocol(what.to_string())
 }

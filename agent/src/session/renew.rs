@@ -5,15 +5,12 @@ use muster_proto::join::v1::RenewRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::IdentityCell;
 use muster_trust::device_key::Subject;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tokio_util::task::TaskTracker;
 use tonic::transport::Channel;
 use tracing::Instrument;
 
 use super::backoff::random_byte;
-use super::link::ServerStream;
-use super::{Agent, Event, wire};
+use super::{Agent, Event, Session, wire};
 use crate::host::clock::unix_ms;
 use crate::identity::{Identity, KeyError, RENEWAL_RETRY_DELAY, renew_at_ms};
 
@@ -70,32 +67,10 @@ impl Schedule {
         self.at_ms = 0;
     }
 
-    pub(super) const fn mark_started(&mut self) {
-        self.running = true;
-    }
-
     pub(super) fn mark_failed(&mut self) {
         self.running = false;
         self.not_before = Some(Instant::now() + RENEWAL_RETRY_DELAY);
     }
-}
-
-/// Starts a certificate renewal over the server connection `link`. The result is sent to the
-/// session as an event. If `wants_firmware_key` is set, a machine without a TPM first creates a key
-/// in its firmware, which identifies the machine across reboots.
-pub(super) fn begin(
-    link: &ServerStream,
-    (agent, wants_firmware_key): (&Agent, bool),
-    identity: &Identity,
-    events: mpsc::Sender<Event>,
-    tasks: &TaskTracker,
-) {
-    let (channel, agent, identity) = (link.channel.clone(), agent.clone(), identity.clone());
-    let work = async move {
-        let renewed = renew(channel, &agent, wants_firmware_key, &identity).await;
-        drop(events.send(Event::Renewed(renewed)).await);
-    };
-    tasks.spawn(work.in_current_span());
 }
 
 /// Generates a new key and requests an agent certificate for it. A retry after a crash reuses that
@@ -125,4 +100,24 @@ async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Ident
     let chain = renewed.chain().map_err(|error| error.to_string())?;
     IdentityCell::new(key.with_chain(chain)).map_err(|error| error.to_string())?;
     Ok(renewed)
+}
+
+impl Session {
+    /// Starts a certificate renewal if one is due and possible. It ends with [`Event::Renewed`]. If the
+    /// server wants it, a machine without a TPM first creates a key in its firmware, which identifies
+    /// the machine across reboots.
+    pub(super) fn renew_if_due(&mut self) {
+        if self.clocks.renew.is_due() && !self.may_rotate_key() {
+            self.clocks.renew.mark_failed();
+        }
+        let Some(link) = self.link.as_ref().filter(|_| self.clocks.renew.is_due()) else { return };
+        self.clocks.renew.running = true;
+        let (channel, agent, identity) = (link.channel.clone(), self.agent.clone(), self.identity.clone());
+        let (events, wants_firmware_key) = (self.events.0.clone(), self.wants_firmware_key);
+        let work = async move {
+            let renewed = renew(channel, &agent, wants_firmware_key, &identity).await;
+            drop(events.send(Event::Renewed(renewed)).await);
+        };
+        self.tasks.spawn(work.in_current_span());
+    }
 }

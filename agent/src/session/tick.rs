@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::error::Error;
-use super::{Event, Session, renew};
+use super::{Event, Session};
 use crate::executor::Executor;
 use crate::host::clock::unix_ms;
 use crate::preflight::Preflight;
@@ -56,21 +56,7 @@ impl Session {
         self.report_simulated_faults();
         self.report_clock(now);
         self.reboot_into_installed_system(now);
-        if self.clocks.renew.is_due() && !self.may_rotate_key() {
-            self.clocks.renew.mark_failed();
-        }
-        if self.clocks.renew.is_due()
-            && let Some(link) = &self.link
-        {
-            self.clocks.renew.mark_started();
-            renew::begin(
-                link,
-                (&self.agent, self.wants_firmware_key),
-                &self.identity,
-                self.events.0.clone(),
-                &self.tasks,
-            );
-        }
+        self.renew_if_due();
         let waited = |since: Option<Instant>| since.map(|since| now.saturating_duration_since(since));
         if let (Some(limit), Some(after)) = (self.agent.settings.connect_timeout, waited(self.clocks.unreachable_since))
             && after >= limit

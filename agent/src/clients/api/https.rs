@@ -26,24 +26,9 @@ const SERVICE_NAME: &str = "kubernetes";
 /// The maximum response size in bytes. By default, etcd stores no object larger than 1.5 MiB.
 pub(super) const RESPONSE_BYTES_MAX: usize = 4 << 20;
 
-/// Sends a request to the Kubernetes API, implementing [`Host::api_request`]. Rereads `kubeconfig`
-/// on every call, because its certificates may have been renewed.
-pub(crate) async fn send(host: &dyn Host, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
-    send_with(host, kubeconfig, None, request).await
-}
-
-/// Sends a request with the credentials of `kubeconfig` to the API server at `address`
-/// (`HOST:PORT`), instead of the kubeconfig's server.
-pub(crate) async fn send_to(
-    host: &dyn Host,
-    kubeconfig: &str,
-    address: &str,
-    request: &Request,
-) -> Result<Response, Failure> {
-    send_with(host, kubeconfig, Some(address), request).await
-}
-
-async fn send_with(
+/// Sends a request to the Kubernetes API at `address` (`HOST:PORT`), or else at the server of
+/// `kubeconfig`. Rereads `kubeconfig` on every call, because its certificates may have been renewed.
+pub(crate) async fn send(
     host: &dyn Host,
     kubeconfig: &str,
     address: Option<&str>,

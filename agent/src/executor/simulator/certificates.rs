@@ -4,7 +4,7 @@ use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT
 use muster_cluster::{Cause, JobArgument};
 use muster_common::files;
 
-use super::Simulator;
+use super::{SimulatedMachine, Simulator};
 use crate::host::clock::unix_ms;
 use crate::instruction::JobKind;
 use crate::jobs::{Job, JobReporter};
@@ -44,11 +44,5 @@ impl Simulator {
             reporter.send_preflight(self.preflight(true, Some(&job.kubernetes_version))).await;
         }
         Ok(())
-    }
-
-    pub(super) fn delete_certificates(&self) {
-        if let Some(Err(error)) = self.options.certificates.as_deref().map(files::remove) {
-            tracing::warn!(%error, "cannot delete the simulated certificates");
-        }
     }
 }

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::Simulator;
+use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;
 use crate::jobs::configuration::manifest;
 use crate::jobs::{Job, JobReporter};

@@ -9,7 +9,7 @@ use muster_common::files;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::Simulator;
+use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;
 use crate::jobs::{Job, JobReporter};
 use crate::preflight::{Finding, Preflight};
@@ -40,12 +40,6 @@ impl Simulator {
     /// Returns the API server's version, or `None` before the first simulated upgrade.
     pub(super) fn api_server_version(&self) -> Option<String> {
         Some(self.versions().api_server).filter(|version| !version.is_empty())
-    }
-
-    pub(super) fn delete_versions(&self) {
-        if let Some(Err(error)) = self.options.versions.as_deref().map(files::remove) {
-            tracing::warn!(%error, "cannot delete the simulated versions");
-        }
     }
 
     pub(super) fn add_upgrades_to(&self, report: &mut Preflight) {

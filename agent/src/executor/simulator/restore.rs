@@ -5,7 +5,7 @@
 
 use muster_cluster::Cause;
 
-use super::Simulator;
+use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;
 use crate::jobs::{Job, JobReporter, etcd_backup};
 use crate::report::Failure;

@@ -329,9 +329,7 @@ impl Renderer<'_> {
     /// Runs `kubeadm init phase` with the configuration in [`CONFIG`].
     pub(crate) async fn run_phase(&self, words: &[&str]) -> Result<(), JobResult> {
         let words = [&["init", "phase"][..], words, &["--config", CONFIG][..]].concat();
-        let arguments = words.into_iter().map(str::to_owned).collect();
-        let call =
-            Call { program: self.kubeadm, arguments, stdin: None, limit: PHASE_TIMEOUT, stop: self.stop.clone() };
+        let call = Call { stop: self.stop.clone(), ..Call::new(self.kubeadm, &words, PHASE_TIMEOUT) };
         run(self.host, call, self.scrubber).await.map(drop)
     }
 }

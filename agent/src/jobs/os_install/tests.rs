@@ -11,6 +11,7 @@ use muster_cluster::install::OsInstall;
 use muster_cluster::install::disk::DiskSelector;
 use muster_cluster::maintenance::upgrade::NamedFile;
 use sha2::{Digest as _, Sha256};
+use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::facts::disks::tests::{add_disk, write};

@@ -3,10 +3,10 @@
 
 use tracing::Instrument as _;
 
-use crate::jobs::JobReporter;
 use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::{JobReporter, done};
 use crate::preflight::JoinProgress;
-use crate::report::{JobResult, Observations};
+use crate::report::JobResult;
 
 impl Kubeadm {
     /// Runs the preflight checks and sends the report to `reporter`.
@@ -18,6 +18,6 @@ impl Kubeadm {
         let (kubelet, kubeadm, findings) = (&report.kubelet_version, &report.kubeadm_version, report.findings.len());
         let summary = format!("kubelet {kubelet}, kubeadm {kubeadm}, findings: {findings}");
         reporter.send_preflight(report).await;
-        JobResult::Succeeded(Observations { summary, ..Observations::default() })
+        JobResult::Succeeded(done(summary))
     }
 }

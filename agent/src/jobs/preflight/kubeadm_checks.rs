@@ -10,7 +10,6 @@ use std::time::Duration;
 use muster_cluster::Cause;
 use muster_cluster::release::minor;
 use serde_json::{Value, json};
-use tokio_util::sync::CancellationToken;
 
 use crate::host::{Call, Exit, Host};
 use crate::jobs::kubeadm::{Scrubber, diagnose, hints};
@@ -56,8 +55,7 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     let Some(minor) = minor.filter(|minor| *minor >= 22 && !requirements.ignores("all")) else { return Vec::new() };
     // `muster-agent preflight` may run concurrently with the service.
     let path = format!("/run/muster/preflight-{}.yaml", std::process::id());
-    let arguments = ["init", "phase", "preflight", "--config", &path].map(str::to_owned).to_vec();
-    let call = Call { program: "kubeadm", arguments, stdin: None, limit: LIMIT, stop: CancellationToken::new() };
+    let call = Call::new("kubeadm", &["init", "phase", "preflight", "--config", &path], LIMIT);
     let run_result = match host.write_atomic(&path, 0o600, configuration(requirements, report, minor).as_bytes()) {
         Ok(()) => host.run(call, &mut |_| {}).await,
         Err(error) => Err(error),

@@ -8,7 +8,6 @@ use std::fmt::Write as _;
 use std::io;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use crate::host::{Call, Host};
@@ -72,13 +71,8 @@ pub(crate) fn delete_record(host: &dyn Host) {
 
 /// Runs a command and returns all of its output, or its last line as the error.
 async fn run(host: &dyn Host, program: &'static str, arguments: &[&str], stdin: &str) -> Result<Vec<String>, String> {
-    let call = Call {
-        program,
-        arguments: arguments.iter().map(|argument| (*argument).to_owned()).collect(),
-        stdin: (!stdin.is_empty()).then(|| Zeroizing::new(stdin.as_bytes().to_vec())),
-        limit: COMMAND_TIMEOUT,
-        stop: CancellationToken::new(),
-    };
+    let stdin = (!stdin.is_empty()).then(|| Zeroizing::new(stdin.as_bytes().to_vec()));
+    let call = Call { stdin, ..Call::new(program, arguments, COMMAND_TIMEOUT) };
     // `Output` keeps only the last lines, and a rule set can be much longer.
     let mut lines = Vec::new();
     let output = host.run(call, &mut |line| lines.push(line.to_owned())).await;

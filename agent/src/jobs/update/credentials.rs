@@ -14,8 +14,8 @@ use super::health::Awaited;
 use super::restart::{end, left};
 use super::{OUTAGE_TIMEOUT, Upgrade};
 use crate::clients::api;
+use crate::host::Host;
 use crate::host::static_pods::{API, PODS, Pod};
-use crate::host::{Host, PodProcess};
 use crate::jobs::configuration::Scope;
 use crate::jobs::configuration::transaction::{CREDENTIALS, ChangedFile, Kind, Transaction};
 use crate::jobs::kubeadm::certificates::PKI;
@@ -73,19 +73,12 @@ impl Transaction {
         written
     }
 
-    /// Returns the running processes of `pod` that use replaced credentials.
-    pub(super) fn stale_processes(&self, host: &dyn Host, pod: Pod) -> Vec<PodProcess> {
-        let mut processes = host.pod_processes(&[pod.name]);
-        processes.retain(|process| self.stale.contains(&process.pid));
-        processes
-    }
-
     /// Makes the node's current credentials final, and deletes their backups. The record remains
     /// while a process uses replaced credentials.
     pub(super) fn settle(&mut self, host: &dyn Host) -> io::Result<()> {
         self.files.clear();
         if !self.stale.is_empty() {
-            self.stale = PODS.iter().flat_map(|pod| self.stale_processes(host, *pod)).map(|it| it.pid).collect();
+            self.stale = PODS.iter().flat_map(|pod| left(host, *pod, &self.stale)).map(|it| it.pid).collect();
         }
         if !self.stale.is_empty() {
             self.save(host, true)?;
@@ -122,7 +115,7 @@ impl Upgrade<'_> {
         }
         let mut restarted = Vec::new();
         for pod in PODS {
-            let pids = Vec::from_iter(transaction.stale_processes(self.host, pod).iter().map(|it| it.pid));
+            let pids = Vec::from_iter(left(self.host, pod, &transaction.stale).iter().map(|it| it.pid));
             if !pids.is_empty() {
                 Box::pin(self.restart_in_place(pod, &pids, before)).await?;
                 restarted.push(pod.name);

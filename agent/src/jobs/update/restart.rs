@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use muster_cluster::Cause;
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 
 use super::health::Restarted;
 use super::{OUTAGE_TIMEOUT, Upgrade, etcd};
+use crate::host::commands::run_checked;
 use crate::host::content::read_text;
 use crate::host::static_pods::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::host::{Call, Host, PodProcess};
@@ -36,15 +36,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs `systemctl`. Ignores job cancellation, because a stopped kubelet must be started again.
 async fn systemctl(host: &dyn Host, arguments: &[&str]) -> Result<(), String> {
-    let owned = arguments.iter().map(|argument| (*argument).to_owned()).collect();
-    let (limit, stop) = (OUTAGE_TIMEOUT * 2, CancellationToken::new());
-    let why =
-        match host.run(Call { program: "systemctl", arguments: owned, stdin: None, limit, stop }, &mut |_| {}).await {
-            Ok(output) if output.succeeded() => return Ok(()),
-            Ok(output) => output.lines.last().cloned().unwrap_or_default(),
-            Err(error) => error.to_string(),
-        };
-    Err(format!("`systemctl {}` failed: {why}", arguments.join(" ")))
+    run_checked(host, Call::new("systemctl", arguments, OUTAGE_TIMEOUT * 2)).await.map(drop)
 }
 
 async fn wait_while(limit: Duration, condition: impl Fn() -> bool) {

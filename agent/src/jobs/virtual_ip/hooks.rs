@@ -36,7 +36,7 @@ enum Health {
 async fn probe(host: &dyn Host, address: SocketAddr) -> Health {
     let address = address.to_string();
     let request = Request::get("/readyz");
-    match timeout(REQUEST_TIMEOUT, Box::pin(api::send_to(host, api::KUBELET, &address, &request))).await {
+    match timeout(REQUEST_TIMEOUT, Box::pin(api::send(host, api::KUBELET, Some(&address), &request))).await {
         Ok(Ok(response)) if response.status == 200 => Health::Ready,
         Ok(Ok(_)) => Health::Unready,
         _ if muster_dial::tcp(&address, CONNECT_TIMEOUT).await.is_ok() => Health::Unready,
