@@ -16,6 +16,7 @@ use super::machine::Machine;
 pub const WATCHER_ENTRIES_MAX: usize = 1024;
 
 /// A notification delivered to a watcher.
+#[derive(Clone)]
 pub enum Update<M: Machine> {
     /// The changes made by one log entry.
     Changed {
@@ -30,17 +31,6 @@ pub enum Update<M: Machine> {
     /// Changes were missed, because the watcher was slow or a snapshot was installed. Read the
     /// state again.
     Resync,
-}
-
-impl<M: Machine> Clone for Update<M> {
-    fn clone(&self) -> Self {
-        match self {
-            Self::Changed { index, stamp, changes } => {
-                Self::Changed { index: *index, stamp: *stamp, changes: changes.clone() }
-            }
-            Self::Resync => Self::Resync,
-        }
-    }
 }
 
 /// A subscription to the state changes that are applied after its creation.
@@ -67,6 +57,7 @@ impl<M: Machine> Changes<M> {
 }
 
 /// The set of watchers.
+#[derive(Default)]
 pub(super) struct Watchers<M: Machine> {
     // Locked while watchers are notified, which never blocks.
     all: Mutex<Vec<Watcher<M>>>,
@@ -79,12 +70,6 @@ struct Watcher<M: Machine> {
     updates: mpsc::Sender<Update<M>>,
     /// Set when an update was dropped because the watcher's queue was full.
     missed: Arc<AtomicBool>,
-}
-
-impl<M: Machine> Default for Watchers<M> {
-    fn default() -> Self {
-        Self { all: Mutex::default() }
-    }
 }
 
 impl<M: Machine> Watchers<M> {

@@ -14,6 +14,7 @@ use super::proposal::{Outcome, ProposalHeader, WINDOW};
 use super::types::ServerId;
 
 /// The sessions of all servers.
+#[derive(Clone)]
 pub(super) struct ClientSessions<M: Machine> {
     pub(super) servers: BTreeMap<ServerId, Session<M::Reply>>,
 }
@@ -100,12 +101,6 @@ impl<M: Machine> ClientSessions<M> {
 impl<M: Machine> Default for ClientSessions<M> {
     fn default() -> Self {
         Self { servers: BTreeMap::new() }
-    }
-}
-
-impl<M: Machine> Clone for ClientSessions<M> {
-    fn clone(&self) -> Self {
-        Self { servers: self.servers.clone() }
     }
 }
 

@@ -46,14 +46,9 @@ pub fn open(options: Options, transport: Arc<dyn Transport<State>>) -> Opening {
 pub type Opening = Pin<Box<dyn Future<Output = Result<Consensus<State>, OpenError>> + Send>>;
 
 /// A handle to this server's Raft instance. Cheap to clone.
+#[derive(Clone)]
 pub struct Consensus<M: Machine> {
     inner: Arc<Inner<M>>,
-}
-
-impl<M: Machine> Clone for Consensus<M> {
-    fn clone(&self) -> Self {
-        Self { inner: self.inner.clone() }
-    }
 }
 
 struct Inner<M: Machine> {

@@ -16,15 +16,10 @@ const APPLIED_BYTES_MAX: usize = 128 * 1024;
 const APPLIED_ENTRIES_MIN: u64 = 16;
 
 /// A contiguous range of entries that ends with the last entry of the log.
+#[derive(Default)]
 pub(super) struct LogCache<M: Machine> {
     entries: VecDeque<(Entry<M>, usize)>,
     bytes: usize,
-}
-
-impl<M: Machine> Default for LogCache<M> {
-    fn default() -> Self {
-        Self { entries: VecDeque::new(), bytes: 0 }
-    }
 }
 
 impl<M: Machine> LogCache<M> {

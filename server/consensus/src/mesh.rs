@@ -35,23 +35,12 @@ const TIMINGS: Timings = Timings {
 };
 
 /// An in-memory network between test servers.
+#[derive(Clone, Default)]
 pub struct Mesh<M: Machine = TestMachine> {
     inner: Arc<Mutex<Routes<M>>>,
 }
 
-impl<M: Machine> Clone for Mesh<M> {
-    fn clone(&self) -> Self {
-        Self { inner: self.inner.clone() }
-    }
-}
-
-impl<M: Machine> Default for Mesh<M> {
-    fn default() -> Self {
-        let (servers, cut, deaf, misled) = Default::default();
-        Self { inner: Arc::new(Mutex::new(Routes { servers, cut, deaf, misled })) }
-    }
-}
-
+#[derive(Default)]
 struct Routes<M: Machine> {
     servers: BTreeMap<ServerId, PeerHandle<M>>,
     cut: BTreeSet<(ServerId, ServerId)>,

@@ -30,6 +30,7 @@ pub struct ProposalId {
 }
 
 /// Commands that one server accepted and proposes together. Cheap to clone.
+#[derive(Clone)]
 pub struct Proposal<M: Machine> {
     /// The proposal's id.
     pub id: ProposalId,
@@ -55,12 +56,6 @@ impl<M: Machine> Proposal<M> {
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.json.len()
-    }
-}
-
-impl<M: Machine> Clone for Proposal<M> {
-    fn clone(&self) -> Self {
-        Self { id: self.id, commands: self.commands.clone(), json: self.json.clone() }
     }
 }
 

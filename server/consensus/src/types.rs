@@ -90,6 +90,7 @@ pub(super) fn single_voter(id: ServerId, peer: Peer) -> Membership {
 }
 
 /// The commands of one log entry, with their timestamp. Cheap to clone.
+#[derive(Clone)]
 pub struct Batch<M: Machine> {
     stamp: Stamp,
     parts: Arc<[Part<M>]>,
@@ -170,12 +171,6 @@ impl<M> Ord for TypeConfig<M> {
 impl<M> fmt::Debug for TypeConfig<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TypeConfig")
-    }
-}
-
-impl<M: Machine> Clone for Batch<M> {
-    fn clone(&self) -> Self {
-        Self { stamp: self.stamp, parts: self.parts.clone(), json: self.json.clone() }
     }
 }
 
