@@ -25,7 +25,7 @@ mod wrapping;
 
 pub use data_key::{DataKey, UnwrapError, WrapContext, WrappedDataKey};
 pub use handover::{receive, seal_for_voter};
-pub use key_source::{KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, create_key_file};
+pub use key_source::{KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, create_key_file, write_new};
 pub(crate) use key_source::{create_private, read_private};
 pub(crate) use seal_key::check_passphrase;
 pub use seal_key::{PASSPHRASE_CHARACTERS_MIN, SealKey, SealKeyError};

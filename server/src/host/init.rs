@@ -13,8 +13,7 @@ use muster_cli::{
     args::InitServerArgs,
     exit::{Exit, Failure},
 };
-use muster_common::files;
-use muster_secrets::seal::SealKey;
+use muster_secrets::seal::{SealKey, write_new};
 use zeroize::Zeroizing;
 
 use crate::offline::Contents;
@@ -197,7 +196,7 @@ impl Service<'_> {
             .map_err(|_| failed("the random number generator failed".to_owned()))?;
         let encrypted = (self.run)(&["systemd-creds", "encrypt", "--name=seal-key", "-", "-"], key.as_slice());
         let encrypted = encrypted.map_err(|why| failed(why).with_next(USE_KEY_FILE))?;
-        create_file(self.credential, encrypted.as_bytes()).map_err(|error| failed(error.to_string()))?;
+        write_new(self.credential, encrypted.as_bytes()).map_err(|error| failed(error.to_string()))?;
         eprintln!("Created the encrypted seal key {path}.");
         Ok(())
     }
@@ -286,16 +285,6 @@ impl Service<'_> {
 const USE_KEY_FILE: &str = "to use a key file instead of a credential (which needs systemd 250), set kind = \"file\" under \
                             [seal] in /etc/muster/server.toml, and add the lines [Service] and LoadCredentialEncrypted= \
                             with `systemctl edit muster`";
-
-/// Creates a file with mode 0600, atomically and durably. Fails if it exists.
-fn create_file(path: &Path, content: &[u8]) -> std::io::Result<()> {
-    let directory = files::parent_dir(path);
-    let mut file = tempfile::NamedTempFile::new_in(directory)?;
-    file.write_all(content)?;
-    file.as_file().sync_all()?;
-    file.persist_noclobber(path)?;
-    files::sync_directory(directory)
-}
 
 fn run_command(argv: &[&str], input: &[u8]) -> Result<String, String> {
     let failed = |why: &dyn std::fmt::Display| format!("`{}` failed: {why}", argv.join(" "));

@@ -165,7 +165,11 @@ pub(crate) fn create_private(path: &Path, bytes: &[u8]) -> Result<(), KeySourceE
     })
 }
 
-fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
+/// Creates a file with mode 0600, atomically and durably.
+///
+/// # Errors
+/// Returns an error if the file exists or cannot be written.
+pub fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
     // Write a temporary file (mode 0600), then rename it atomically, failing if the target exists.
     let mut file = tempfile::NamedTempFile::new_in(parent)?;

@@ -74,33 +74,6 @@ impl Sealer {
         self.keys.keys().copied()
     }
 
-    /// Adds a data key. If the key has the highest version number, it seals all new secrets.
-    ///
-    /// # Errors
-    /// Returns [`SealError::EpochTaken`] if the keyring already has a key with that version number.
-    pub fn add(&mut self, key: DataKey) -> Result<(), SealError> {
-        let epoch = key.epoch();
-        if self.keys.contains_key(&epoch) {
-            return Err(SealError::EpochTaken { epoch });
-        }
-        self.keys.insert(epoch, key);
-        self.current = self.current.max(epoch);
-        Ok(())
-    }
-
-    /// Removes the old data key with the version number `epoch`. Secrets that were sealed with that
-    /// key can no longer be opened.
-    ///
-    /// # Errors
-    /// Returns [`SealError::CurrentEpoch`] if that key is the current data key.
-    pub fn forget(&mut self, epoch: u32) -> Result<(), SealError> {
-        if epoch == self.current {
-            return Err(SealError::CurrentEpoch { epoch });
-        }
-        self.keys.remove(&epoch);
-        Ok(())
-    }
-
     /// Encrypts a secret with the current data key and binds it to `context`.
     ///
     /// # Errors
@@ -166,12 +139,6 @@ pub enum SealError {
     #[error("version {epoch} of the data key already exists")]
     EpochTaken {
         /// The duplicate version number.
-        epoch: u32,
-    },
-    /// The current data key cannot be removed.
-    #[error("cannot remove version {epoch} of the data key: it is the current version")]
-    CurrentEpoch {
-        /// The version number of the current data key.
         epoch: u32,
     },
     /// The secret exceeds [`SECRET_BYTES_MAX`].

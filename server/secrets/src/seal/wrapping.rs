@@ -37,12 +37,15 @@ pub(super) fn unwrap(
     aad: impl FnOnce(&[u8]) -> Vec<u8>,
     bytes: &[u8],
 ) -> Result<Zeroizing<Vec<u8>>, UnwrapError> {
-    let parts = Parts::of(bytes)?;
-    let wrapping = seal_key.derive(parts.derivation).ok_or(UnwrapError::OtherKind)?;
-    if key_id(&wrapping) != parts.key_id {
+    let rest = bytes.strip_prefix(&[FORMAT]).ok_or(UnwrapError::Format)?;
+    let (derivation, rest) = Derivation::decode(rest).ok_or(UnwrapError::Format)?;
+    let (id, sealed) = rest.split_first_chunk::<KEY_ID_BYTES>().ok_or(UnwrapError::Format)?;
+    let header = &bytes[..bytes.len() - sealed.len()];
+    let wrapping = seal_key.derive(derivation).ok_or(UnwrapError::OtherKind)?;
+    if key_id(&wrapping) != *id {
         return Err(UnwrapError::WrongKey);
     }
-    aead::open(&wrapping, &aad(parts.header), parts.sealed).map_err(|_| UnwrapError::Altered)
+    aead::open(&wrapping, &aad(header), sealed).map_err(|_| UnwrapError::Altered)
 }
 
 impl SealKey {
@@ -72,26 +75,6 @@ impl SealKey {
 
 fn secret_associated_data(kind: &str, owner: &str, header: &[u8]) -> Vec<u8> {
     AssociatedData::new(DOMAIN).text(kind).text(owner).bytes(header).into_bytes()
-}
-
-struct Parts<'a> {
-    header: &'a [u8],
-    derivation: Derivation,
-    key_id: [u8; KEY_ID_BYTES],
-    sealed: &'a [u8],
-}
-
-impl<'a> Parts<'a> {
-    fn of(bytes: &'a [u8]) -> Result<Self, UnwrapError> {
-        let (format, rest) = bytes.split_first().ok_or(UnwrapError::Format)?;
-        if *format != FORMAT {
-            return Err(UnwrapError::Format);
-        }
-        let (derivation, rest) = Derivation::decode(rest).ok_or(UnwrapError::Format)?;
-        let (key_id, sealed) = rest.split_first_chunk::<KEY_ID_BYTES>().ok_or(UnwrapError::Format)?;
-        let header = &bytes[..bytes.len() - sealed.len()];
-        Ok(Self { header, derivation, key_id: *key_id, sealed })
-    }
 }
 
 #[cfg(test)]

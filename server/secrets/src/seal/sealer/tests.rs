@@ -79,28 +79,15 @@ fn format_number_is_part_of_the_authenticated_data() {
 
 #[test]
 fn newest_data_key_encrypts_new_secrets_and_older_keys_still_decrypt_old_secrets() {
-    let mut sealer = mk_sealer(&[1]);
-    let old = sealer.seal(&CONTEXT, b"old").unwrap();
-    sealer.add(DataKey::generate(3).unwrap()).unwrap();
-    assert_eq!(sealer.epoch(), 3);
+    let keys = [1, 3, 2].map(|epoch| DataKey::generate(epoch).unwrap());
+    let old = Sealer::new(FLEET, [keys[0].clone()]).unwrap().seal(&CONTEXT, b"old").unwrap();
+    let sealer = Sealer::new(FLEET, keys).unwrap();
     let new = sealer.seal(&CONTEXT, b"new").unwrap();
     assert_eq!(new.epoch, 3);
-    sealer.add(DataKey::generate(2).unwrap()).unwrap();
     assert_eq!((sealer.epoch(), sealer.epochs().collect::<Vec<_>>()), (3, vec![1, 2, 3]));
     assert_eq!(sealer.open(&CONTEXT, &old).unwrap().as_slice(), b"old");
     assert_eq!(sealer.open(&CONTEXT, &new).unwrap().as_slice(), b"new");
-    assert_eq!(sealer.add(DataKey::generate(3).unwrap()), Err(SealError::EpochTaken { epoch: 3 }));
-    assert_eq!(sealer.open(&CONTEXT, &new).unwrap().as_slice(), b"new");
-}
-
-#[test]
-fn old_data_key_can_be_removed_but_the_current_one_cannot() {
-    let mut sealer = mk_sealer(&[1]);
-    let old = sealer.seal(&CONTEXT, b"old").unwrap();
-    assert_eq!(sealer.forget(1), Err(SealError::CurrentEpoch { epoch: 1 }));
-    sealer.add(DataKey::generate(2).unwrap()).unwrap();
-    sealer.forget(1).unwrap();
-    assert_eq!(sealer.open(&CONTEXT, &old).unwrap_err(), OpenError::Epoch { epoch: 1 });
+    assert_eq!(mk_sealer(&[2]).open(&CONTEXT, &old).unwrap_err(), OpenError::Epoch { epoch: 1 });
 }
 
 #[test]
