@@ -42,7 +42,7 @@ impl<'de> Deserialize<'de> for Bytes {
 }
 
 /// A SHA-256 digest, stored and displayed as hex.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(pub [u8; 32]);
 
 impl fmt::Display for Digest {

@@ -82,9 +82,7 @@ impl State {
     /// Returns the servers that store all etcd snapshots: the voters, plus one learner if there is
     /// only one voter.
     pub fn snapshot_keepers(&self) -> BTreeSet<u64> {
-        let with = |approval_status| {
-            self.servers.values().filter(move |it| it.approval_status == approval_status).map(|it| it.id)
-        };
+        let with = |status| self.servers_with_approval_status(status).map(|it| it.id);
         let voters = with(ServerStatus::Voter).count();
         with(ServerStatus::Voter).chain(with(ServerStatus::Learner)).take(voters.max(COPIES)).collect()
     }

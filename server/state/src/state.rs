@@ -290,6 +290,11 @@ impl State {
         self.clusters.get(id).ok_or_else(|| Refusal::not_found("cluster", id))
     }
 
+    /// Returns a cluster for modification, or [`Refusal::NotFound`].
+    pub(crate) fn cluster_mut(&mut self, id: &ClusterId) -> Result<&mut Cluster, Refusal> {
+        self.clusters.get_mut(id).ok_or_else(|| Refusal::not_found("cluster", id))
+    }
+
     /// Returns the cluster with the given name.
     pub fn cluster_named(&self, name: &str) -> Option<&Cluster> {
         self.clusters.values().find(|cluster| cluster.spec.name == name)

@@ -43,7 +43,7 @@ impl AuditRecord {
 ///
 /// The exported lines get their own hash chain, so that the export's signature covers the text that
 /// users read.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct AuditExport {
     /// The digest of the last exported audit record, before its message codes were converted to
     /// text.
@@ -51,12 +51,6 @@ pub struct AuditExport {
     /// The sequence number and digest of the last exported audit record, after its message codes
     /// were converted to text.
     head: (u64, Digest),
-}
-
-impl Default for AuditExport {
-    fn default() -> Self {
-        Self { stored: Digest([0; 32]), head: (0, Digest([0; 32])) }
-    }
 }
 
 impl AuditExport {
@@ -78,7 +72,7 @@ impl AuditExport {
 
 /// The part of the audit log that is kept in the replicated state: the latest records and the hash
 /// of the last one. The whole log is on the servers' disks.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AuditLog {
     /// The sequence number of the last record, or 0 if there is none.
@@ -87,10 +81,4 @@ pub struct AuditLog {
     pub head: Digest,
     /// The latest records, oldest first.
     pub latest: VecDeque<AuditRecord>,
-}
-
-impl Default for AuditLog {
-    fn default() -> Self {
-        Self { last: 0, head: Digest([0; 32]), latest: VecDeque::new() }
-    }
 }

@@ -104,9 +104,7 @@ impl RecordApiAccess {
     }
 
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
-            return Err(Refusal::not_found("cluster", &self.cluster));
-        };
+        let cluster = state.cluster_mut(&self.cluster)?;
         let known = cluster.link.as_ref();
         let public = self.cluster_info_public.or(known.and_then(|link| link.cluster_info_public));
         if let Some(link) = cluster.link.as_mut().filter(|link| link.condition == self.condition) {
@@ -223,7 +221,7 @@ impl RecordHealth {
 
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let (id, health) = (self.cluster, bounded(&self.health));
-        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let cluster = state.cluster_mut(&id)?;
         let has_new_versions = cluster.health.api_server_versions != health.api_server_versions;
         cluster.health.api_server_versions = health.api_server_versions;
         cluster.health.outdated_unmanaged_node = health.outdated_unmanaged_node;
@@ -287,7 +285,7 @@ impl RenewCaCertificates {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { cluster: id, certificates } = self;
         let runs = state.nodes_of(&id).any(|node| node.steps.iter().any(|step| step.state == JobState::Running));
-        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let cluster = state.cluster_mut(&id)?;
         if cluster.initialised || runs {
             return Err(Refusal::invalid("cluster", msg::cas_already_distributed()));
         }
@@ -328,9 +326,7 @@ impl SetCredentials {
         }
         state.check_sealed([&self.credentials.secret])?;
         check_bounds(&self.credentials)?;
-        if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
-            cluster.credentials = Some(self.credentials);
-        }
+        state.cluster_mut(&self.cluster)?.credentials = Some(self.credentials);
         let text = msg::credentials_replaced();
         state.event(false, Reason::CredentialsReplaced, text, Some(self.cluster.clone()), None);
         state.touch_cluster(&self.cluster);
@@ -387,9 +383,7 @@ impl SetManifests {
         let text = msg::manifests_changed(&objects, &files.len());
         let manifests =
             Manifests { files, objects, images, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
-        if let Some(cluster) = state.clusters.get_mut(&id) {
-            cluster.manifests = Some(manifests);
-        }
+        state.cluster_mut(&id)?.manifests = Some(manifests);
         state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
         state.touch_cluster(&id);
         Ok(())

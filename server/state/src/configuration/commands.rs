@@ -41,7 +41,7 @@ impl Default for Publication {
 impl RecordPublication {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let id = self.cluster;
-        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let cluster = state.cluster_mut(&id)?;
         let is_publishing = cluster.maintenance.stage() == Some(Stage::Publish);
         let rollout = cluster.maintenance.running_mut().filter(|rollout| is_publishing && rollout.run == self.run);
         let Some(rollout) = rollout.filter(|rollout| matches!(rollout.publication, Publication::Waiting(_))) else {
@@ -80,7 +80,7 @@ pub struct RecordConfigMapDrift {
 impl RecordConfigMapDrift {
     pub(crate) fn apply(mut self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let id = self.cluster;
-        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let cluster = state.cluster_mut(&id)?;
         if cluster.configuration.published.number == self.generation {
             self.drift.truncate(LIST_MAX);
             cluster.configuration.config_map_drift = self.drift;

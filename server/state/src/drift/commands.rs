@@ -44,7 +44,7 @@ pub struct RecordSettings {
 impl RecordSettings {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         let id = self.cluster;
-        let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
+        let cluster = state.cluster_mut(&id)?;
         let checked_ms = &mut cluster.drift.settings.checked_ms;
         let last_ms = std::mem::replace(checked_ms, self.started_ms.min(context.now_ms)).max(cluster.created_ms);
         if !self.corrected.is_empty() {

@@ -61,8 +61,7 @@ pub struct EndEtcdRemoval {
 
 impl EndEtcdRemoval {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        state.cluster(&self.cluster)?;
-        let view = state.clusters.get_mut(&self.cluster).and_then(|cluster| cluster.etcd.as_mut());
+        let view = state.cluster_mut(&self.cluster)?.etcd.as_mut();
         let Some(view) = view.filter(|view| view.removal(&self.member).is_some()) else { return Ok(()) };
         view.removals.retain(|removal| removal.member != self.member);
         let text = msg::etcd_member_not_removed(&self.member, &self.problem);

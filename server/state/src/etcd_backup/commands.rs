@@ -48,14 +48,13 @@ impl BeginSnapshot {
         state.drop_tasks(&id, |job, _| job.kind == JobKind::TakeSnapshot);
         let input = JobInput::Task(JobArgument::Snapshot(SnapshotJob { id: key.id.clone(), without_quorum }));
         state.add_job(state.permit(&taker, JobKind::TakeSnapshot, &[])?, |job| Job { input, ..job });
-        if let Some(Cluster { snapshots, etcd_data, .. }) = state.clusters.get_mut(&id) {
-            etcd_data.revision_before_snapshot = etcd_data.revision;
-            if snapshots.pending.replace(key).is_some() {
-                (snapshots.failures, snapshots.problem) =
-                    (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
-            }
-            snapshots.requested_ms = context.now_ms;
+        let Cluster { snapshots, etcd_data, .. } = state.cluster_mut(&id)?;
+        etcd_data.revision_before_snapshot = etcd_data.revision;
+        if snapshots.pending.replace(key).is_some() {
+            (snapshots.failures, snapshots.problem) =
+                (snapshots.failures.saturating_add(1), msg::snapshot_not_received());
         }
+        snapshots.requested_ms = context.now_ms;
         state.changes.push(Change::Cluster(id));
         Ok(())
     }

@@ -264,12 +264,11 @@ impl AcceptEtcdData {
         state.event(true, Reason::MaintenanceResumed, msg::data_accepted(), Some(id.clone()), None);
         state.reset_etcd_data(&id);
         // The accepted data may predate Muster's settings, manifests and cordons.
-        if let Some(cluster) = state.clusters.get_mut(&id) {
-            (cluster.etcd_data.accepted_ms, cluster.drift.settings.changed_ms) = (now_ms, now_ms);
-            cluster.manifests.iter_mut().for_each(|it| (it.outcome, it.since_ms) = (ManifestsOutcome::Waiting, now_ms));
-        }
+        let cluster = state.cluster_mut(&id)?;
+        (cluster.etcd_data.accepted_ms, cluster.drift.settings.changed_ms) = (now_ms, now_ms);
+        cluster.manifests.iter_mut().for_each(|it| (it.outcome, it.since_ms) = (ManifestsOutcome::Waiting, now_ms));
         // According to outdated records, a node that is in service may be drained.
-        if !state.cluster(&id)?.may_be_outdated() {
+        if !cluster.may_be_outdated() {
             state.request_cordon_check(&id, Restored::Cluster);
         }
         Ok(())

@@ -72,13 +72,7 @@ impl DistributeDataKeys {
             }
             ServerStatus::Voter => {}
         }
-        let Some(fleet) = &mut state.fleet else {
-            return Err(Refusal::Fleet(msg::fleet_not_initialised()));
-        };
-        if !fleet.epochs.keys().eq(keys.keys()) {
-            let problem = msg::epochs_mismatch(&Message::list(fleet.epochs.keys()), &Message::list(keys.keys()));
-            return Err(Refusal::Epoch(problem));
-        }
+        let fleet = fleet_with_epochs(state, &keys)?;
         keys.values().try_for_each(check_copy)?;
         let mut given = 0_usize;
         for (copies, (_, sealed)) in fleet.epochs.values_mut().zip(keys) {
@@ -99,6 +93,16 @@ impl DistributeDataKeys {
         state.changes.push(Change::Server(id));
         Ok(())
     }
+}
+
+/// Returns the fleet if `keys` has exactly one entry for each of its epochs.
+fn fleet_with_epochs<'a>(state: &'a mut State, keys: &BTreeMap<u32, Bytes>) -> Result<&'a mut Fleet, Refusal> {
+    let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet(msg::fleet_not_initialised())) };
+    if !fleet.epochs.keys().eq(keys.keys()) {
+        let problem = msg::epochs_mismatch(&Message::list(fleet.epochs.keys()), &Message::list(keys.keys()));
+        return Err(Refusal::Epoch(problem));
+    }
+    Ok(fleet)
 }
 
 pub(super) fn check_copy(sealed: &Bytes) -> Result<(), Refusal> {
@@ -292,16 +296,12 @@ impl RecordRollback {
     }
 }
 
-fn warning() -> Message {
-    msg::data_rolled_back()
-}
-
 impl State {
     /// Records a newly detected rollback, and pauses all clusters.
     pub(super) fn begin_rollback(&mut self) {
         self.rollback.get_or_insert_default().proved_ms = self.now_ms;
         self.changes.push(Change::Fleet);
-        self.event(true, Reason::DataRolledBack, warning(), None, None);
+        self.event(true, Reason::DataRolledBack, msg::data_rolled_back(), None, None);
         // The disks may have been installed in the lost part of the log.
         let consenting = self.nodes.values_mut().filter(|node| node.install.wipe.is_some());
         let ended: Vec<_> = consenting
@@ -318,7 +318,8 @@ impl State {
     pub fn rollback_warning(&self, now_ms: u64) -> Option<Message> {
         let rollback = self.rollback.as_ref()?;
         let waits = |key| self.node_of_key(key).and_then(Node::pending_from).is_some();
-        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits)).then(warning)
+        (now_ms.saturating_sub(rollback.proved_ms) < WARNING_SHOWN_MS || rollback.keys.iter().any(waits))
+            .then(msg::data_rolled_back)
     }
 }
 
@@ -360,13 +361,7 @@ pub struct ReplaceDataKeyCopies {
 impl ReplaceDataKeyCopies {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { server, keys } = self;
-        let Some(fleet) = &mut state.fleet else {
-            return Err(Refusal::Fleet(msg::fleet_not_initialised()));
-        };
-        if !fleet.epochs.keys().eq(keys.keys()) {
-            let problem = msg::epochs_mismatch(&Message::list(fleet.epochs.keys()), &Message::list(keys.keys()));
-            return Err(Refusal::Epoch(problem));
-        }
+        let fleet = fleet_with_epochs(state, &keys)?;
         if fleet.epochs.values().any(|copies| !copies.contains_key(&server)) {
             return Err(Refusal::Epoch(msg::no_data_key_copies(&server)));
         }
@@ -491,7 +486,7 @@ impl StartEpoch {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { epoch, keys } = self;
         let holders = state.epoch_holders();
-        let Some(fleet) = &state.fleet else { return Err(Refusal::Fleet(msg::fleet_not_initialised())) };
+        let Some(fleet) = &mut state.fleet else { return Err(Refusal::Fleet(msg::fleet_not_initialised())) };
         if Some(epoch) != fleet.epoch.checked_add(1) {
             let problem = msg::epoch_not_next(&fleet.epoch, &epoch);
             return Err(Refusal::Epoch(problem));
@@ -512,10 +507,8 @@ impl StartEpoch {
             }
             state.changes.push(Change::Server(*id));
         }
-        if let Some(fleet) = &mut state.fleet {
-            fleet.epochs.insert(epoch, keys);
-            fleet.epoch = epoch;
-        }
+        fleet.epochs.insert(epoch, keys);
+        fleet.epoch = epoch;
         state.event(false, Reason::EpochStarted, msg::epoch_started(&epoch), None, None);
         state.changes.push(Change::Fleet);
         Ok(())

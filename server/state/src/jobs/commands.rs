@@ -86,20 +86,15 @@ impl GrantLock {
         if let Some(problem) = self.problem(state, node) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
-        let hindrance = || state.etcd_join_blocker(&self.cluster, node);
-        if let Some(problem) = (self.kind == LockKind::EtcdJoin).then(hindrance).flatten() {
-            return Err(Refusal::WrongPhase { phase: node.phase, problem });
-        }
         let holder = Some(self.node.clone());
         let (since_ms, grants) = (context.now_ms, lock.grants + 1);
-        let addresses = match self.kind {
+        let mut addresses = match self.kind {
             LockKind::Init | LockKind::ControlPlane => Vec::new(),
-            LockKind::EtcdJoin => etcd_addresses(state, &self.cluster, node),
+            LockKind::EtcdJoin => etcd::addresses(state.cluster(&self.cluster)?, node),
         };
+        addresses.truncate(limits::ETCD_ADDRESSES_MAX);
         let lock = ClusterLock { holder, attempt, since_ms, grants, addresses, ..ClusterLock::default() };
-        if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
-            cluster.locks.insert(self.kind, lock);
-        }
+        state.cluster_mut(&self.cluster)?.locks.insert(self.kind, lock);
         state.node_event(false, Reason::LockGranted, msg::lock(&self.kind), &self.node);
         state.refresh_node(&self.node);
         state.refresh_cluster(&self.cluster);
@@ -128,17 +123,10 @@ impl GrantLock {
             LockKind::EtcdJoin => {
                 let step = node.current_step().filter(|step| step.state == JobState::Waiting);
                 let at_etcd = step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin));
-                (!at_etcd).then(msg::not_waiting_for_etcd)
+                if at_etcd { state.etcd_join_blocker(&self.cluster, node) } else { Some(msg::not_waiting_for_etcd()) }
             }
         }
     }
-}
-
-/// Returns the addresses on which the node's etcd would listen. They are copied into the
-/// `etcd-join` lock, so that they stay known if the node is removed.
-fn etcd_addresses(state: &State, cluster: &ClusterId, node: &Node) -> Vec<String> {
-    let addresses = state.clusters.get(cluster).map(|cluster| etcd::addresses(cluster, node)).unwrap_or_default();
-    addresses.into_iter().take(limits::ETCD_ADDRESSES_MAX).collect()
 }
 
 /// Force-releases a lock that is held by a permanently unreachable node. Rejected while the

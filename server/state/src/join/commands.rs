@@ -93,9 +93,7 @@ pub enum CertificatesStep {
 
 impl AdvanceCertsSecret {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
-            return Err(Refusal::not_found("cluster", &self.cluster));
-        };
+        let cluster = state.cluster_mut(&self.cluster)?;
         let was_there = cluster.certificates_uploaded_ms != 0;
         cluster.certificates_ending = false;
         let text = match self.to {
@@ -152,14 +150,11 @@ impl AdvanceTokens {
             |id: &TokenId| state.bootstrap_tokens.get(id).is_some_and(|token| token.cluster == self.cluster);
         let tokens: Vec<TokenId> = self.tokens.into_iter().filter(of_cluster).collect();
         match self.to {
-            TokenStep::Offered => {
-                for id in &tokens {
-                    let token = state.bootstrap_tokens.get_mut(id);
-                    if let Some(token) = token.filter(|token| token.state == BootstrapTokenState::Minted) {
-                        token.expires_ms = context.now_ms.saturating_add(token.ttl_ms);
-                    }
+            TokenStep::Offered => update_each(state, &tokens, |token| {
+                if token.state == BootstrapTokenState::Minted {
+                    token.expires_ms = context.now_ms.saturating_add(token.ttl_ms);
                 }
-            }
+            }),
             TokenStep::Renewing => {
                 update_each(state, &tokens, |token| token.begin_renewal(context.now_ms));
             }
@@ -485,15 +480,12 @@ impl RecordTokenMisuse {
         if state.server_tokens.contains_key(&self.token) {
             return self.apply_to_server_token(state, context);
         }
-        let Some(token) = state.enrolment_tokens.get(&self.token).filter(|token| token.key_sha256 == self.key_sha256)
-        else {
-            return Err(Refusal::TokenUnknown);
-        };
+        let token = state.enrolment_tokens.get_mut(&self.token).filter(|token| token.key_sha256 == self.key_sha256);
+        let Some(token) = token else { return Err(Refusal::TokenUnknown) };
         if token.approval_status(context.now_ms) == TokenStatus::Live {
             return Err(Refusal::invalid("token", msg::token_still_valid()));
         }
         let (cluster, winner) = (token.cluster.clone(), token.used_by.last().cloned());
-        let Some(token) = state.enrolment_tokens.get_mut(&self.token) else { return Err(Refusal::TokenUnknown) };
         token.misuses = token.misuses.saturating_add(1);
         if token.misuses <= limits::MISUSE_EVENTS_MAX {
             let from = limits::clip_to(&self.from, limits::CLAIM_MAX);
@@ -610,10 +602,7 @@ impl ReplaceCertificateKey {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.cluster(&self.cluster)?;
         state.check_sealed([&self.certificate_key])?;
-        let joins = |node: &&Node| {
-            let control_plane = node.placement().is_some_and(|place| place.role == Role::ControlPlane);
-            control_plane && !node.steps.is_empty() && !node.has_joined()
-        };
+        let joins = |node: &&Node| node.is_control_plane() && !node.steps.is_empty() && !node.has_joined();
         if let Some(node) = state.nodes_of(&self.cluster).find(joins) {
             let problem = msg::certificate_key_in_use();
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
@@ -622,11 +611,11 @@ impl ReplaceCertificateKey {
             let problem = msg::certificate_key_in_join_command();
             return Err(Refusal::invalid("certificate_key", problem));
         }
-        if let Some(cluster) = state.clusters.get_mut(&self.cluster) {
-            cluster.certificates_ending |= cluster.certificates_uploaded_ms != 0;
-            cluster.certificate_key = self.certificate_key;
-            cluster.certificates_uploaded_ms = 0;
-        }
+        let cluster = state.cluster_mut(&self.cluster)?;
+        cluster.certificates_ending |= cluster.certificates_uploaded_ms != 0;
+        cluster.certificate_key = self.certificate_key;
+        cluster.certificates_uploaded_ms = 0;
+
         let text = msg::join_window_ended();
         state.event(false, Reason::CertificateKeyReplaced, text, Some(self.cluster.clone()), None);
         state.changes.push(Change::Cluster(self.cluster));

@@ -320,16 +320,15 @@ const FIRST_SNAPSHOT_MS: u64 = 3_600_000;
 
 impl RecordNodeDeletion {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        let Some(cluster) = state.clusters.get_mut(&self.cluster) else {
-            return Err(Refusal::not_found("cluster", &self.cluster));
-        };
+        let now_ms = state.now_ms;
+        let cluster = state.cluster_mut(&self.cluster)?;
         let problem = (!self.problem.is_empty()).then(|| msg::node_not_deleted(&limits::clip(&self.problem)));
         let before = std::mem::replace(&mut cluster.maintenance.deletion_problem, problem.clone().unwrap_or_default());
         let gone: Vec<&NodeName> = self.gone.iter().filter(|name| cluster.nodes_to_delete.remove(*name)).collect();
         let oldest_ms = cluster.snapshots.kept.iter().map(|it| it.taken_ms).min();
-        let oldest_ms = oldest_ms.unwrap_or_else(|| state.now_ms.saturating_sub(FIRST_SNAPSHOT_MS));
+        let oldest_ms = oldest_ms.unwrap_or_else(|| now_ms.saturating_sub(FIRST_SNAPSHOT_MS));
         cluster.deleted_nodes.retain(|_, at_ms| *at_ms >= oldest_ms);
-        cluster.deleted_nodes.extend(gone.iter().map(|name| ((*name).clone(), state.now_ms)));
+        cluster.deleted_nodes.extend(gone.iter().map(|name| ((*name).clone(), now_ms)));
         if !gone.is_empty() {
             let text = msg::nodes_deleted(&Message::list(gone));
             state.event(false, Reason::NodeRemoved, text, Some(self.cluster.clone()), None);

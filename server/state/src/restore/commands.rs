@@ -279,8 +279,7 @@ fn is_plausible(cluster: &Cluster, snapshot: &Snapshot) -> bool {
 
 /// Checks whether the cluster's endpoint is one of the node's own addresses.
 fn has_endpoint(cluster: &Cluster, node: &Node) -> bool {
-    let host = cluster.endpoint().rsplit_once(':').map_or(cluster.endpoint(), |(host, _)| host);
-    let host = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok();
+    let host = cluster.endpoint_host().parse::<std::net::IpAddr>().ok();
     host.is_some() && addresses(cluster, node).iter().any(|address| address.parse().ok() == host)
 }
 

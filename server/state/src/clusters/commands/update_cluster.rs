@@ -99,7 +99,7 @@ impl UpdateCluster {
         let Self { id, spec, tokens, rollout, .. } = self;
         state.end_outdated_wipe_consents(&id, &spec);
         let virtual_ips = state.virtual_ips_to_remember(state.cluster(&id)?);
-        let Some(cluster) = state.clusters.get_mut(&id) else { return Err(Refusal::not_found("cluster", &id)) };
+        let cluster = state.cluster_mut(&id)?;
         if cluster.spec != spec || cluster.configuration != configuration {
             cluster.former_virtual_ips = virtual_ips;
             cluster.configuration = configuration;
@@ -257,10 +257,7 @@ pub(super) fn check_spec(spec: &ClusterSpec) -> Result<(), Refusal> {
         return Err(Refusal::full("spec.pools", limits::POOLS_MAX));
     }
     if let Some(at) = spec.pools.iter().position(|pool| pool.nodes.len() > limits::NAMED_NODES_MAX) {
-        return Err(Refusal::Full {
-            what: format!("spec.pools[{at}].nodes").into(),
-            limit: limits::NAMED_NODES_MAX as u64,
-        });
+        return Err(Refusal::full(format!("spec.pools[{at}].nodes"), limits::NAMED_NODES_MAX));
     }
     match spec.faults().into_iter().next() {
         // The API validates the spec first, and reports the details.

@@ -87,10 +87,8 @@ fn holder_awaiting_evidence(state: &State, cluster: &ClusterId, after: u64) -> O
 fn record_query_failure(state: &mut State, id: &ClusterId, message: &str, context: Context) -> Result<(), Refusal> {
     let message = limits::clip(message);
     let text = msg::etcd_list_failed(&message);
-    if let Some(cluster) = state.clusters.get_mut(id) {
-        let view = cluster.etcd.get_or_insert_default();
-        view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
-    }
+    let view = state.cluster_mut(id)?.etcd.get_or_insert_default();
+    view.problem = Some(EtcdProblem { message, since_ms: context.now_ms });
     state.event(true, Reason::EtcdUnreachable, text, Some(id.clone()), None);
     state.refresh_installs();
     state.refresh_cluster(id);
@@ -163,24 +161,18 @@ fn release_lock_if_safe(state: &mut State, cluster: &ClusterId, about: &NodeId, 
     let name = record.spec.name.clone();
     let can_remove = record.keys.contains_key("etcd/ca.key");
     let Some(lock) = record.locks.get_mut(&LockKind::EtcdJoin) else { return };
-    let (reason, text) = if learners.is_empty() {
+    let (reason, text) = if learners.is_empty() || is_awaited {
         lock.holder = None;
         lock.etcd_check_requested = false;
-        (Reason::LockReleased, msg::etcd_has_no_learner())
-    } else if is_awaited {
-        lock.holder = None;
-        lock.etcd_check_requested = false;
-        (Reason::LockReleased, msg::etcd_learner_reused())
+        // A holder whose failed step is kept for a retry must no longer run it.
+        state.refresh_node(about);
+        (Reason::LockReleased, if is_awaited { msg::etcd_learner_reused() } else { msg::etcd_has_no_learner() })
     } else {
         let ids = Message::list(learners.iter().map(|learner| &learner.id));
         let remedy = if can_remove { msg::remove_with_muster(&name) } else { msg::remove_with_etcdctl() };
         let text = msg::etcd_lock_kept(&ids, &remedy);
         (Reason::EtcdCheckFailed, text)
     };
-    if reason == Reason::LockReleased {
-        // A holder whose failed step is kept for a retry must no longer run it.
-        state.refresh_node(about);
-    }
     // Do not repeat the event: etcd is checked every 10 seconds, possibly for days.
     let is_told = state
         .events

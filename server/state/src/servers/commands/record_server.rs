@@ -43,9 +43,7 @@ impl RecordServer {
             Some(known) => self.check_known(known)?,
             None => self.register_founder(state, context)?,
         }
-        let Some(server) = state.servers.get_mut(&self.server) else {
-            return Err(Refusal::not_found("server", self.server));
-        };
+        let server = state.servers.get_mut(&self.server).ok_or_else(|| Refusal::not_found("server", self.server))?;
         let has_started = server.generation != self.generation;
         let before = server.clone();
         server.key = self.key;
@@ -62,9 +60,7 @@ impl RecordServer {
         server.seen_ms = context.now_ms;
         if has_started {
             forget_streams(state, self.server, self.generation, context);
-            let Some(server) = state.servers.get(&self.server) else {
-                return Err(Refusal::not_found("server", self.server));
-            };
+            let server = state.server(self.server)?;
             let text = msg::server_started(&server.id, &server.address, &server.version);
             state.server_event(false, Reason::ServerStarted, text, self.server);
         }

@@ -95,8 +95,7 @@ impl RequestServer {
         let token = self.check_token(state, context)?;
         let waiting = state.servers_with_approval_status(ServerStatus::Pending).count();
         if waiting >= limits::PENDING_SERVERS_MAX {
-            let what = msg::pending_servers();
-            return Err(Refusal::Full { what, limit: limits::PENDING_SERVERS_MAX as u64 });
+            return Err(Refusal::full(msg::pending_servers(), limits::PENDING_SERVERS_MAX));
         }
         let living = state.servers.values().filter(|server| !server.approval_status.is_removed()).count();
         if living >= limits::SERVERS_MAX {
