@@ -127,7 +127,7 @@ pub async fn serve(
     stage.set_identity(own.cell());
     boot.open(&server, &config.boot, &config.server.data_dir.join("boot"));
     let running =
-        Running { config, id, group, server, own, stage, stop_reason: StopReason::new(), tasks, work, shutdown };
+        Running { config, id, group, server, own, stage, stop_reason: StopReason::default(), tasks, work, shutdown };
     let machines = listeners::Machines { enrolment, nodes };
     let discovery = discovery.map(|socket| listeners::Web { socket, certificate: discovery_certificate });
     let sockets = listeners::Sockets { machines, users, discovery, dashboard };
@@ -277,7 +277,6 @@ impl Running {
             () = state_watcher::keep_certificate(&self.server, &self.own) => {}
         }
         state_watcher::load_keys(&self.server, &self.own);
-        let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
         self.listen(|| listen.to_machines(machines))?;
         if let Some(web) = discovery {
             self.listen(|| listen.to_kubeadm(web))?;

@@ -403,6 +403,6 @@ impl Server {
 
 /// Reads an environment variable. The server reads its environment only through this function.
 #[expect(clippy::disallowed_methods, reason = "the server's only access to the environment")]
-fn process_variable(name: &str) -> Option<String> {
+pub(crate) fn process_variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }

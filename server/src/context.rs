@@ -78,6 +78,11 @@ impl Server {
         self.store.read(|state| self.url_settings.urls(state, self.id))
     }
 
+    /// Returns a copy of a cluster's record, or a `NotFound` refusal.
+    pub(crate) fn cluster(&self, id: &ClusterId) -> Result<Cluster, ProposeError> {
+        Ok(self.store.read(|state| state.cluster(id).cloned())?)
+    }
+
     /// Returns each voter's network boot URL, as `http://HOST:PORT`.
     pub fn boot_urls(&self) -> Vec<String> {
         self.store.read(|state| self.url_settings.boot_urls(state, self.id))

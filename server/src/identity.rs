@@ -106,6 +106,16 @@ struct IdentityFile {
     sealing_key: Bytes,
 }
 
+impl IdentityFile {
+    /// Encrypts both private keys with the seal key, and binds them to the identity key's fingerprint.
+    fn new(approval_status: MembershipStatus, key: &IdentityKey, own: &OwnKeys) -> Result<Self, SealError> {
+        let owner = key.fingerprint().to_string();
+        let identity_key = Bytes(own.seal.wrap_secret(IDENTITY_KEY, &owner, key.pkcs8())?);
+        let sealing_key = Bytes(own.seal.wrap_secret(SEALING_KEY, &owner, own.sealing.to_bytes().as_slice())?);
+        Ok(Self { format: FORMAT, approval_status, fingerprint: key.fingerprint(), identity_key, sealing_key })
+    }
+}
+
 /// This server's stored identity. Its private keys stay encrypted until [`Identity::open`] is
 /// called.
 #[derive(Clone, Debug)]
@@ -147,15 +157,7 @@ impl Identity {
         approval_status: MembershipStatus,
     ) -> Result<(Self, ServerPrivateKeys), IdentityError> {
         let private = ServerPrivateKeys::generate(seal_key)?;
-        let fingerprint = private.identity.fingerprint();
-        let wrapped = WrappedKeys::of(&private.identity, &private.own)?;
-        let stored = IdentityFile {
-            format: FORMAT,
-            approval_status,
-            fingerprint,
-            identity_key: wrapped.identity_key,
-            sealing_key: wrapped.sealing_key,
-        };
+        let stored = IdentityFile::new(approval_status, &private.identity, &private.own)?;
         let identity = Self { path: data_dir.join(FILE), stored };
         identity.write()?;
         Ok((identity, private))
@@ -215,9 +217,8 @@ impl Identity {
     /// Returns an error if the random number generator fails or the file cannot be written. The
     /// file is then unchanged.
     pub fn rewrap_keys(&mut self, key: &IdentityKey, own: &OwnKeys) -> Result<(), IdentityError> {
-        let wrapped = WrappedKeys::of(key, own)?;
-        let mut next = self.clone();
-        (next.stored.identity_key, next.stored.sealing_key) = (wrapped.identity_key, wrapped.sealing_key);
+        let stored = IdentityFile::new(self.stored.approval_status.clone(), key, own)?;
+        let next = Self { path: self.path.clone(), stored };
         next.write()?;
         *self = next;
         Ok(())
@@ -230,22 +231,6 @@ impl Identity {
 
     fn damaged(&self, why: &str) -> IdentityError {
         IdentityError::Damaged { path: self.path.clone(), why: why.to_owned() }
-    }
-}
-
-/// The server's identity key and HPKE private key, encrypted for storage.
-struct WrappedKeys {
-    identity_key: Bytes,
-    sealing_key: Bytes,
-}
-
-impl WrappedKeys {
-    fn of(key: &IdentityKey, own: &OwnKeys) -> Result<Self, SealError> {
-        let owner = key.fingerprint().to_string();
-        Ok(Self {
-            identity_key: Bytes(own.seal.wrap_secret(IDENTITY_KEY, &owner, key.pkcs8())?),
-            sealing_key: Bytes(own.seal.wrap_secret(SEALING_KEY, &owner, own.sealing.to_bytes().as_slice())?),
-        })
     }
 }
 

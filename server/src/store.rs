@@ -249,6 +249,14 @@ impl Watch {
         Ok(())
     }
 
+    /// Waits for the next change, but at most for `limit`.
+    ///
+    /// # Errors
+    /// Returns [`Stopped`] if the server is stopping.
+    pub async fn changed_or_elapsed(&mut self, limit: Duration) -> Result<(), Stopped> {
+        tokio::time::timeout(limit, self.changed()).await.unwrap_or(Ok(()))
+    }
+
     /// Discards pending notifications. Read the state after calling this.
     pub fn mark_seen(&mut self) {
         self.changes.skip();

@@ -33,6 +33,7 @@ use crate::{
     users::{self, api::cluster_access},
 };
 use confine::confine;
+use muster_state::command::MaintenanceAction;
 use stream::ResponseStream;
 
 pub(crate) type RpcResult<T> = Result<Response<T>, Status>;
@@ -109,21 +110,11 @@ muster_proto::impl_service!(
         }
 
         async fn pause_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-            maintenance::api::control(
-                &self.server,
-                confine(&self.server, request)?,
-                muster_state::command::MaintenanceAction::Pause,
-            )
-            .await
+            maintenance::api::control(&self.server, confine(&self.server, request)?, MaintenanceAction::Pause).await
         }
 
         async fn resume_maintenance(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
-            maintenance::api::control(
-                &self.server,
-                confine(&self.server, request)?,
-                muster_state::command::MaintenanceAction::Resume,
-            )
-            .await
+            maintenance::api::control(&self.server, confine(&self.server, request)?, MaintenanceAction::Resume).await
         }
 
         async fn accept_etcd_data(&self, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {

@@ -21,7 +21,7 @@ use super::{
     access::{Listener, Reach, rule},
     listener::{Call, Connection},
     refused_calls::{CallAttempt, RefusedCalls},
-    status::{no_leader_yet, operation_status},
+    status::no_leader_yet,
 };
 use crate::context::{NotAVoter, Server};
 
@@ -131,7 +131,7 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
     // Check the certificate, not the Raft membership: a voter that starts without a quorum must
     // still serve `muster server list --stale`.
     if !server.identity.peer().votes {
-        return Some(operation_status(NotAVoter.into()));
+        return Some(NotAVoter.into());
     }
     let Some(needed) = rule(request.uri().path()) else { return Some(unknown_rpc()) };
     let connection = request.extensions().get::<Connection>();

@@ -5,7 +5,7 @@ use tonic::{Code, Status, metadata::MetadataValue};
 use tonic_types::{ErrorDetails, StatusExt as _};
 
 use crate::{
-    context::OperationError,
+    context::{NotAVoter, OperationError},
     peers::backend::SignError,
     store::{MembershipError, ProposeError, ReadError},
 };
@@ -15,35 +15,37 @@ pub const REASON: &str = "muster-reason";
 /// The domain of the `google.rpc.ErrorInfo` detail.
 const DOMAIN: &str = "muster";
 
-/// Converts an operation error to a gRPC status.
-pub fn operation_status(error: OperationError) -> Status {
-    match error {
-        OperationError::Propose(error) => propose_status(error),
-        OperationError::Invalid { field, problem } => invalid(&field, &problem),
-        OperationError::NotFound(message) => with_reason(Code::NotFound, message, "NotFound"),
-        OperationError::FailedPrecondition(message) => {
-            with_reason(Code::FailedPrecondition, message, "FailedPrecondition")
-        }
-        OperationError::NotAVoter(why) => with_reason(Code::Unavailable, why.to_string(), "NotAVoter"),
-        OperationError::LeaderUnavailable(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
-        OperationError::Group(error) => membership_status(&error),
-        OperationError::Timeout(message) => with_reason(Code::DeadlineExceeded, message, "Timeout"),
-        OperationError::Internal(error) => {
-            // The error chain may contain paths and library details, so it is logged but not
-            // returned.
-            tracing::error!(err = %format!("{error:#}"), "an operation failed");
-            with_reason(Code::Internal, "internal server error; see the server's log".into(), "Internal")
+impl From<OperationError> for Status {
+    fn from(error: OperationError) -> Self {
+        match error {
+            OperationError::Propose(error) => error.into(),
+            OperationError::Invalid { field, problem } => invalid(&field, &problem),
+            OperationError::NotFound(message) => with_reason(Code::NotFound, message, "NotFound"),
+            OperationError::FailedPrecondition(message) => {
+                with_reason(Code::FailedPrecondition, message, "FailedPrecondition")
+            }
+            OperationError::NotAVoter(why) => why.into(),
+            OperationError::LeaderUnavailable(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
+            OperationError::Group(error) => membership_status(&error),
+            OperationError::Timeout(message) => with_reason(Code::DeadlineExceeded, message, "Timeout"),
+            OperationError::Internal(error) => {
+                // The error chain may contain paths and library details, so it is logged but not
+                // returned.
+                tracing::error!(err = %format!("{error:#}"), "an operation failed");
+                with_reason(Code::Internal, "internal server error; see the server's log".into(), "Internal")
+            }
         }
     }
 }
 
-/// Converts the error of a failed Raft proposal to a gRPC status.
-pub fn propose_status(error: ProposeError) -> Status {
-    match error {
-        ProposeError::Refused(refusal) => refusal_status(&refusal),
-        other => {
-            let code = if other.outcome_is_unknown() { Code::DeadlineExceeded } else { Code::Unavailable };
-            with_reason(code, other.to_string(), other.reason_code())
+impl From<ProposeError> for Status {
+    fn from(error: ProposeError) -> Self {
+        match error {
+            ProposeError::Refused(refusal) => refusal_status(&refusal),
+            other => {
+                let code = if other.outcome_is_unknown() { Code::DeadlineExceeded } else { Code::Unavailable };
+                with_reason(code, other.to_string(), other.reason_code())
+            }
         }
     }
 }
@@ -60,6 +62,12 @@ fn membership_status(error: &MembershipError) -> Status {
         MembershipError::TimedOut => (Code::DeadlineExceeded, "OutcomeUnknown"),
     };
     with_reason(code, error.to_string(), reason_code)
+}
+
+impl From<NotAVoter> for Status {
+    fn from(error: NotAVoter) -> Self {
+        with_reason(Code::Unavailable, error.to_string(), "NotAVoter")
+    }
 }
 
 /// Converts a failed linearizable read to an `UNAVAILABLE` status, so that the client tries another
@@ -132,9 +140,7 @@ pub fn signing_status(error: SignError) -> Status {
             Status::invalid_argument(detail)
         }
         // `UNAVAILABLE` makes the agent try the next server, which may be able to reach a voter.
-        error @ (SignError::Unavailable(_) | SignError::Moved | SignError::Failed) => {
-            Status::unavailable(error.to_string())
-        }
+        error @ (SignError::Unavailable(_) | SignError::Moved) => Status::unavailable(error.to_string()),
     }
 }
 

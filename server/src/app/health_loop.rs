@@ -8,7 +8,7 @@ use muster_trust::{IdentityCell, Peer};
 use tokio::{sync::watch, time::interval};
 
 use crate::{
-    clock::now_ms,
+    clock::{date, now_ms},
     clusters::wire::condition,
     sessions::Sessions,
     store::StateStore,
@@ -170,11 +170,6 @@ fn clock(status: &Status, now_ms: u64) -> Check {
         )
     });
     Check::new("clock", wrong)
-}
-
-fn date(ms: u64) -> String {
-    let at = i64::try_from(ms / 1000).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
-    at.map_or_else(|| format!("{ms} ms after 1970"), |at| at.to_string())
 }
 
 fn raft_metrics(status: &Status) -> metrics::Raft {

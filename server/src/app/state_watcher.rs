@@ -48,10 +48,7 @@ pub(super) async fn run(
             ));
             return;
         }
-        tokio::select! {
-            () = tokio::time::sleep(TICK) => {}
-            changed = watch.changed() => if changed.is_err() { return },
-        }
+        let Ok(()) = watch.changed_or_elapsed(TICK).await else { return };
     }
 }
 

@@ -1,11 +1,11 @@
 //! The Tokio runtime for client requests and background tasks, and the signal that stops the
 //! server. Raft and peer connections run separately, on the main runtime.
 
-use std::{io, thread, time::Duration};
+use std::{io, sync::Arc, thread, time::Duration};
 
 use tokio::{
     runtime::{Builder, EnterGuard, Handle, Runtime},
-    sync::watch,
+    sync::SetOnce,
 };
 
 /// How long shutdown waits for a task that is blocking its thread, such as a DNS lookup.
@@ -55,34 +55,18 @@ impl Drop for WorkThreads {
 }
 
 /// A signal with which any task can stop the server with an error. Cheap to clone.
-#[derive(Clone, Debug)]
-pub(super) struct StopReason(watch::Sender<Option<String>>);
+#[derive(Clone, Debug, Default)]
+pub(super) struct StopReason(Arc<SetOnce<String>>);
 
 impl StopReason {
-    pub(super) fn new() -> Self {
-        Self(watch::Sender::new(None))
-    }
-
     /// Stops the server with an error message. Only the first reason is kept.
     pub(super) fn end(&self, why: anyhow::Error) {
-        self.0.send_if_modified(|reason| {
-            let first = reason.is_none();
-            if first {
-                *reason = Some(format!("{why:#}"));
-            }
-            first
-        });
+        let _ = self.0.set(format!("{why:#}"));
     }
 
     /// Waits until a task stops the server, and returns the reason.
     pub(super) async fn reason(&self) -> anyhow::Error {
-        let mut watch = self.0.subscribe();
-        let reason = watch.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
-        match reason {
-            Some(reason) => anyhow::anyhow!(reason),
-            // Unreachable: `self` holds a sender, so the channel cannot close.
-            None => std::future::pending().await,
-        }
+        anyhow::anyhow!(self.0.wait().await.clone())
     }
 }
 

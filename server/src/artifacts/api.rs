@@ -28,7 +28,7 @@ use crate::api::{
         stream::{self, ResponseStream, StreamSender},
     },
     caller::NodeCaller,
-    status::{operation_status, propose_status, read_status, refusal_status, with_reason},
+    status::{read_status, refusal_status, with_reason},
 };
 use crate::context::{
     OperationError, Server,
@@ -47,9 +47,9 @@ pub(crate) async fn upload(
     request: Request<UploadArtifactFileRequest>,
 ) -> RpcResult<UploadArtifactFileResponse> {
     let UploadArtifactFileRequest { sha256, size, offset, data } = read_request(request)?;
-    server.require_voter().map_err(|error| operation_status(error.into()))?;
+    server.require_voter()?;
     if !(1..=FILE_BYTES_MAX).contains(&size) {
-        return Err(operation_status(OperationError::invalid("size", format!("must be 1 to {FILE_BYTES_MAX} bytes"))));
+        return Err(OperationError::invalid("size", format!("must be 1 to {FILE_BYTES_MAX} bytes")).into());
     }
     let (content, reserved) = (Content { size, sha256: sha256.clone() }, reserved_bytes(server));
     let append = server.artifacts.files.work(&sha256, move |file| {
@@ -70,7 +70,7 @@ pub(crate) async fn upload(
 
 pub(crate) async fn add(server: &Server, request: Request<AddArtifactRequest>) -> RpcResult<Artifact> {
     let (key, AddArtifactRequest { artifact, replace, dry_run, .. }) = read_mutation(server, request)?;
-    let artifact = wire::parse(artifact.unwrap_or_default()).map_err(operation_status)?;
+    let artifact = wire::parse(artifact.unwrap_or_default())?;
     let command = AddArtifact { artifact: artifact.clone(), replace, server: server.id };
     if dry_run {
         let checked = server.store.linearizable_read(|state| command.check(state)).await;
@@ -79,12 +79,12 @@ pub(crate) async fn add(server: &Server, request: Request<AddArtifactRequest>) -
         for file in &artifact.files {
             let content = Content { size: file.size, sha256: file.sha256.clone() };
             let check = server.artifacts.files.work(&file.sha256, move |file| file.has(&content, VERIFY_EVERY));
-            if !check.await.map_err(|error| operation_status(anyhow::Error::from(error).into()))? {
+            if !check.await.map_err(|error| OperationError::Internal(error.into()))? {
                 let why = format!("server {} does not have {}: upload it to this server first", server.id, file.name);
                 return Err(with_reason(Code::FailedPrecondition, why, "FilesMissing"));
             }
         }
-        server.store.propose_for(key, command).await.map_err(propose_status)?;
+        server.store.propose_for(key, command).await?;
         // An upload of a recorded artifact changes no record, but may have restored lost files. If
         // this report fails, the next reconciliation repeats it.
         drop(Box::pin(report_copies(server)).await);
@@ -105,11 +105,11 @@ pub(crate) fn list(server: &Server, request: Request<ListArtifactsRequest>) -> R
 
 pub(crate) async fn delete(server: &Server, request: Request<DeleteArtifactRequest>) -> RpcResult<ArtifactList> {
     let (key, body) = read_mutation(server, request)?;
-    let kind = wire::parse_kind(body.kind()).map_err(operation_status)?;
+    let kind = wire::parse_kind(body.kind())?;
     let command = DeleteArtifact { kind, name: body.name, architecture: body.architecture };
     server.store.confirm().await.map_err(|error| read_status(&error))?;
     let deleted = select(server, |stored| command.selects(&stored.artifact));
-    server.store.propose_for(key, command).await.map_err(propose_status)?;
+    server.store.propose_for(key, command).await?;
     Ok(Response::new(deleted))
 }
 
@@ -139,10 +139,7 @@ pub(crate) async fn download(
     }
     let own = server.clone();
     Ok(stream::start_transfer(&server.stopping, move |reader| async move {
-        match send_time_slice(&own, &sha256, offset, &reader).await {
-            Ok(()) => Ok(()),
-            Err(status) => Err(reader.fail(status).await),
-        }
+        send_time_slice(&own, &sha256, offset, &reader).await
     }))
 }
 

@@ -3,16 +3,16 @@
 
 use muster_proto::admin::v1::{AuditLine, ExportAuditRequest};
 use muster_state::record::AuditExport;
-use tonic::Request;
+use tonic::{Request, Status};
 
 use super::log;
 use crate::api::admin::{
     RpcResult,
     call::read_request,
-    stream::{self, ResponseStream, StreamClosed, StreamSender},
+    stream::{self, ResponseStream, StreamSender},
 };
 use crate::{
-    api::{status::operation_status, wire},
+    api::wire,
     context::{OperationError, Server},
 };
 
@@ -21,28 +21,24 @@ pub(crate) async fn export(
     request: Request<ExportAuditRequest>,
 ) -> RpcResult<ResponseStream<AuditLine>> {
     let since_ms = wire::time::millis(read_request(request)?.since);
-    server.keys().map_err(|why| operation_status(why.into()))?;
+    server.keys()?;
     // Wait for a linearizable read, so that the export includes every write acknowledged before
     // this call.
     server
         .store
         .linearizable_read(|_| ())
         .await
-        .map_err(|error| operation_status(OperationError::FailedPrecondition(error.to_string())))?;
+        .map_err(|error| OperationError::FailedPrecondition(error.to_string()))?;
     let feeding = server.clone();
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, since_ms, reader)))
 }
 
-async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) -> Result<(), StreamClosed> {
+async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) -> Result<(), Status> {
     let mut export = AuditExport::default();
     loop {
-        let page = match log::after(&server, export.head().0).await {
-            Ok(page) => page,
-            Err(error) => {
-                let why = format!("cannot read this server's audit log: {error}");
-                return Err(reader.fail(operation_status(OperationError::FailedPrecondition(why))).await);
-            }
-        };
+        let unreadable =
+            |error| OperationError::FailedPrecondition(format!("cannot read this server's audit log: {error}"));
+        let page = log::after(&server, export.head().0).await.map_err(unreadable)?;
         if page.is_empty() {
             break;
         }
@@ -50,8 +46,5 @@ async fn feed(server: Server, since_ms: u64, reader: StreamSender<AuditLine>) ->
             reader.send(AuditLine { line: record.line() }).await?;
         }
     }
-    match log::sign_head(&server, export.head()) {
-        Ok(head) => reader.send(AuditLine { line: head.line() }).await,
-        Err(error) => Err(reader.fail(operation_status(error)).await),
-    }
+    reader.send(AuditLine { line: log::sign_head(&server, export.head())?.line() }).await
 }

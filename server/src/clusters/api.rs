@@ -20,16 +20,18 @@ use super::{
     create::PkiSource,
     manifests::{self, ValidatedManifests},
 };
-use crate::api::admin::{
-    RpcResult,
-    call::{read_mutation, read_request, workers_only},
-    confine::scope,
-    page::page,
-    resolve,
+use crate::api::{
+    admin::{
+        RpcResult,
+        call::{read_mutation, read_request, workers_only},
+        confine::scope,
+        page::page,
+        resolve,
+    },
+    status::refusal_status,
 };
 use crate::enrolment::wire::token;
 use crate::{
-    api::status::{operation_status, propose_status},
     context::{OperationError, Server},
     jobs::wire::lock,
     kubernetes, maintenance,
@@ -39,13 +41,12 @@ use crate::{
 pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
     let files = take_contents(request.get_mut().manifests.as_mut());
     let (request, body) = read_mutation(server, request)?;
-    let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
-    maintenance::generations::check_new(&spec, &Default::default()).map_err(operation_status)?;
-    let manifests = validate_manifests(files).await.map_err(operation_status)?;
-    let id = create::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Generated);
-    let id = id.await.map_err(operation_status)?;
+    let spec = super::wire::parse_spec(body.spec)?;
+    maintenance::generations::check_new(&spec, &Default::default())?;
+    let manifests = validate_manifests(files).await?;
+    let id = create::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Generated).await?;
     if let Some(manifests) = manifests {
-        manifests.store(server, request, &id).await.map_err(operation_status)?;
+        manifests.store(server, request, &id).await?;
     }
     Ok(Response::new(view(server, &id)))
 }
@@ -74,19 +75,19 @@ pub(crate) async fn apply(
     let is_preview = workers_only(server, &request);
     if is_preview && !request.get_ref().dry_run {
         let why = "applying a cluster file, unlike `muster cluster diff`, changes the cluster";
-        return Err(propose_status(muster_state::Refusal::NeedsAdministrator(why.into()).into()));
+        return Err(refusal_status(&muster_state::Refusal::NeedsAdministrator(why.into())));
     }
     let files = take_contents(request.get_mut().manifests.as_mut());
     let mut managed = ManifestFiles { files: std::mem::take(&mut request.get_mut().files) };
     let managed = take_contents(Some(&mut managed)).into_iter().flatten().collect();
     let (request, mut body) = read_mutation(server, request)?;
-    let tokens = token::parse_node_tokens(&mut body).map_err(operation_status)?;
+    let tokens = token::parse_node_tokens(&mut body)?;
     let nodes: std::collections::BTreeSet<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
-    let spec = super::wire::parse_spec(body.spec).map_err(operation_status)?;
+    let spec = super::wire::parse_spec(body.spec)?;
     let wire_spec = (&spec).into();
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
     let releases = maintenance::api::parse_releases(body.releases);
-    let options = maintenance::api::parse_options(body.options).map_err(operation_status)?;
+    let options = maintenance::api::parse_options(body.options)?;
     let params = ApplyClusterParams {
         spec,
         tokens,
@@ -99,12 +100,12 @@ pub(crate) async fn apply(
         releases,
         options,
     };
-    let manifests = validate_manifests(files).await.map_err(operation_status)?;
-    let mut applied = Box::pin(apply::run(server, request.clone(), params)).await.map_err(operation_status)?;
+    let manifests = validate_manifests(files).await?;
+    let mut applied = Box::pin(apply::run(server, request.clone(), params)).await?;
     let operations = crate::operations::api::requested(server, &request);
     if let Some(manifests) = manifests {
         let manifests = if is_preview { manifests.compared_by_name() } else { manifests };
-        apply::manifests(server, request, manifests, &mut applied, body.dry_run).await.map_err(operation_status)?;
+        apply::manifests(server, request, manifests, &mut applied, body.dry_run).await?;
     }
     let Applied { cluster, outcome, changes, notes, plan } = applied;
     let now_ms = server.store.now_ms();
@@ -130,7 +131,7 @@ pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
     let scope = scope(server, &request)?;
     let ListClustersRequest { cluster: cluster_filter, page_size, page_token } = read_request(request)?;
     let ids = server.store.read(|state| match cluster_filter.as_str() {
-        "" => Ok(state.clusters.keys().cloned().collect::<Vec<_>>()),
+        "" => Ok::<_, OperationError>(state.clusters.keys().cloned().collect::<Vec<_>>()),
         text => {
             Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
         }
@@ -138,17 +139,15 @@ pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> Rp
     // Use one read per cluster: reads block the state machine, and rendering counts the cluster's
     // nodes.
     let view = |id: &ClusterId| scope.includes(Some(id)).then(|| view(server, id));
-    let (items, next_page_token) =
-        page(ids.map_err(operation_status)?, (page_size, &page_token), ClusterId::to_string, view);
+    let (items, next_page_token) = page(ids?, (page_size, &page_token), ClusterId::to_string, view);
     Ok(Response::new(ClusterList { items, next_page_token }))
 }
 
 pub(crate) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
     let (request, DeleteClusterRequest { request_id: _, cluster, reason, force }) = read_mutation(server, request)?;
-    let id = server.store.read(|state| resolve::cluster_id(state, "cluster", &cluster)).map_err(operation_status)?;
+    let id = server.store.read(|state| resolve::cluster_id(state, "cluster", &cluster))?;
     let before = view(server, &id);
-    let renewals_restored =
-        delete_record(server, request, DeleteCluster { id, force, reason }).await.map_err(propose_status)?;
+    let renewals_restored = delete_record(server, request, DeleteCluster { id, force, reason }).await?;
     Ok(Response::new(Cluster { renewals_restored, ..before }))
 }
 
@@ -162,18 +161,17 @@ pub(crate) async fn remove_etcd_member(
     request: Request<RemoveEtcdMemberRequest>,
 ) -> RpcResult<Cluster> {
     let (request, RemoveEtcdMemberRequest { request_id: _, cluster, member, reason }) = read_mutation(server, request)?;
-    let found = server.store.read(|state| resolve::cluster(state, "cluster", &cluster).map(|found| found.id.clone()));
-    let cluster = found.map_err(operation_status)?;
-    let member = etcd::parse_id("member", &member).map_err(operation_status)?;
+    let cluster = resolve::existing_cluster_id(server, &cluster)?;
+    let member = etcd::parse_id("member", &member)?;
     let command = RemoveEtcdMember { cluster: cluster.clone(), member, reason };
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await?;
     Ok(Response::new(view(server, &cluster)))
 }
 
 pub(crate) fn list_locks(server: &Server, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
     let (scope, ListLocksRequest { cluster }) = (scope(server, &request)?, read_request(request)?);
     let ids = server.store.read(|state| match cluster.as_str() {
-        "" => Ok(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
+        "" => Ok::<_, OperationError>(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
         text => Ok(vec![resolve::cluster(state, "cluster", text)?.id.clone()]),
     });
     let of_cluster = |id: &ClusterId| {
@@ -182,7 +180,7 @@ pub(crate) fn list_locks(server: &Server, request: Request<ListLocksRequest>) ->
             Some(lock::KINDS.map(|kind| lock::render(state, cluster, kind)))
         })
     };
-    let items = ids.map_err(operation_status)?.iter().filter_map(of_cluster).flatten().collect();
+    let items = ids?.iter().filter_map(of_cluster).flatten().collect();
     Ok(Response::new(LockList { items }))
 }
 

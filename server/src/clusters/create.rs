@@ -67,7 +67,14 @@ pub async fn run(
         spec::check_cross_field(&spec, None)?;
     }
     let lacks_endpoint = matches!(&pki, PkiSource::Imported(cluster) if cluster.lacks_endpoint);
-    let Ready { pki, origin, kubeconfig, workers_only } = prepare_pki(&spec, pki, server.store.clock_ms()).await?;
+    let now_ms = server.store.clock_ms();
+    let (pki, origin, kubeconfig, workers_only) = match pki {
+        PkiSource::Generated => (generate_pki(&spec, now_ms).await?, Origin::Created, None, String::new()),
+        PkiSource::Imported(ImportedCluster { files, kubeconfig, workers_only, .. }) => {
+            let imported = import(&files.0, now_ms).map_err(|err| OperationError::invalid("pki", err))?;
+            (imported.pki, Origin::Imported, kubeconfig, workers_only)
+        }
+    };
     let id = ClusterId(uuid::Uuid::new_v4().to_string());
     let keys = server.keys()?;
     let credentials =
@@ -105,30 +112,13 @@ pub async fn run(
     Ok(server.store.propose_for(request, command).await?)
 }
 
-struct Ready {
-    pki: ClusterPki,
-    origin: Origin,
-    kubeconfig: Option<Kubeconfig>,
-    workers_only: String,
-}
-
-async fn prepare_pki(spec: &ClusterSpec, pki: PkiSource, now_ms: u64) -> Result<Ready, OperationError> {
-    match pki {
-        PkiSource::Imported(ImportedCluster { files, kubeconfig, workers_only, .. }) => {
-            let imported = import(&files.0, now_ms).map_err(|err| OperationError::invalid("pki", err))?;
-            Ok(Ready { pki: imported.pki, origin: Origin::Imported, kubeconfig, workers_only })
-        }
-        PkiSource::Generated => {
-            let algorithm = spec.key_algorithm.unwrap_or_default();
-            let lifetime = ca_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
-            // Generating RSA-4096 keys takes seconds, so keep it off the async runtime.
-            let generated = tokio::task::spawn_blocking(move || match lifetime {
-                None => ClusterPki::generate(algorithm, now_ms),
-                Some(lifetime) => ClusterPki::generate_for(algorithm, now_ms, lifetime.unwrap_or(u64::MAX)),
-            });
-            let generated =
-                generated.await.context("generating the cluster's PKI")?.context("generating the cluster's PKI")?;
-            Ok(Ready { pki: generated, origin: Origin::Created, kubeconfig: None, workers_only: String::new() })
-        }
-    }
+/// Generates a cluster's PKI on a blocking thread, because RSA keys are slow to generate.
+async fn generate_pki(spec: &ClusterSpec, now_ms: u64) -> anyhow::Result<ClusterPki> {
+    let algorithm = spec.key_algorithm.unwrap_or_default();
+    let lifetime = ca_lifetime(&spec.kubeadm).map(|lifetime| u64::try_from(lifetime.as_millis()));
+    let generated = tokio::task::spawn_blocking(move || match lifetime {
+        None => ClusterPki::generate(algorithm, now_ms),
+        Some(lifetime) => ClusterPki::generate_for(algorithm, now_ms, lifetime.unwrap_or(u64::MAX)),
+    });
+    generated.await.context("generating the cluster's PKI")?.context("generating the cluster's PKI")
 }

@@ -8,7 +8,6 @@ use muster_state::{ClusterId, Request, command::SetManifests, limits, record::Cl
 use zeroize::Zeroizing;
 
 use crate::context::{OperationError, Server, sealed_secret::Secret};
-use crate::store::ProposeError;
 
 const FIELD: &str = "spec.manifests";
 
@@ -68,7 +67,7 @@ impl ValidatedManifests {
         request: Request,
         id: &ClusterId,
     ) -> Result<Option<String>, OperationError> {
-        let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+        let cluster = server.cluster(id)?;
         let Some(change) = self.change(server, &cluster)? else { return Ok(None) };
         let revision = cluster.manifests.map_or(0, |manifests| manifests.secret.revision) + 1;
         let secret = Secret::Manifests(id).seal(&server.keys()?.sealer, revision, &self.packed)?;

@@ -10,7 +10,6 @@ use muster_state::{
 
 use super::client_identity;
 use crate::context::{OperationError, Server, sealed_secret::Secret};
-use crate::store::ProposeError;
 
 /// Replaces the stored kubeconfig of imported cluster `id`.
 ///
@@ -23,7 +22,7 @@ pub async fn run(
     id: &ClusterId,
     kubeconfig: &Kubeconfig,
 ) -> Result<(), OperationError> {
-    let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+    let cluster = server.cluster(id)?;
     check(server, &cluster, kubeconfig)?;
     let revision = cluster.credentials.map_or(0, |credentials| credentials.secret.revision) + 1;
     let credentials = seal(&server.keys()?.sealer, id, revision, kubeconfig)?;

@@ -119,10 +119,15 @@ pub fn open(fleet: &Fleet, own: &OwnKeys, server: u64, now_ms: u64) -> anyhow::R
     let crossing = crossing.map(|der| CertificateDer::from(der.0.clone())).collect();
     let mut pki = FleetPki::from_parts(fleet.id.as_str(), parts)?.with_cross_signed(crossing);
     if pki.needs_renewal(now_ms) {
-        let sealed = fleet.keys.get("root").context("the fleet has no root CA key")?;
-        pki = pki.renewed(&SecretBytes::from(Secret::FleetKey("root").open(&sealer, sealed)?), now_ms)?;
+        pki = pki.renewed(&root_key(fleet, &sealer)?, now_ms)?;
     }
     Ok(Some(Keys { sealer, pki, of: cas_of(fleet) }))
+}
+
+/// Decrypts the private key of the fleet's root CA.
+pub(crate) fn root_key(fleet: &Fleet, sealer: &Sealer) -> anyhow::Result<SecretBytes> {
+    let sealed = fleet.keys.get("root").context("the fleet has no root CA key")?;
+    Ok(Secret::FleetKey("root").open(sealer, sealed)?.into())
 }
 
 /// Returns the fleet's CA certificates as trust anchors, including the previous CAs during a

@@ -58,10 +58,7 @@ async fn run_term(server: Server) {
         watch.mark_seen();
         pause = next_pause(pause, reconcile(&server, sweeps, &mut silent).await);
         let next = Instant::now() + pause;
-        tokio::select! {
-            () = tokio::time::sleep(TICK) => {}
-            changed = watch.changed() => if changed.is_err() { return },
-        }
+        let Ok(()) = watch.changed_or_elapsed(TICK).await else { return };
         tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(PAUSE_MIN)).await;
     }
 }

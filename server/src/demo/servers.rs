@@ -5,7 +5,7 @@ use std::{
     fs,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Child, Command, Stdio},
     time::Duration,
 };
 
@@ -76,7 +76,7 @@ impl Drop for Frozen {
 struct Process {
     id: u64,
     ports: Ports,
-    child: Child,
+    child: ChildGuard,
     killed: bool,
 }
 
@@ -86,16 +86,6 @@ struct Ports {
     users: ReservedPort,
     peers: ReservedPort,
     http: ReservedPort,
-}
-
-impl Drop for Servers {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            // Ignore errors: the process may already have exited.
-            let _ = process.child.kill();
-            let _ = process.child.wait();
-        }
-    }
 }
 
 impl Servers {
@@ -119,7 +109,8 @@ impl Servers {
     /// Starts the first server, which creates the fleet. Returns the administrator's CLI context
     /// once the server has written it.
     async fn start_first(&mut self) -> anyhow::Result<Context> {
-        self.serve(1)?;
+        let (config, ports) = self.prepare(1)?;
+        self.serve(1, &config, ports)?;
         let file = self.founder_context_file();
         // The certificate is written last.
         let written = || context::current(&file).ok().filter(|context| context.certificate.exists());
@@ -141,16 +132,13 @@ impl Servers {
         let server =
             self.wait_for(session, "a server's join request", |server| server.state() == ServerState::Pending).await?;
         approve(session, &server).await?;
-        let exit_status = self.wait_for_exit(&mut join.0).await?;
+        let exit_status = self.until("`muster server join` to exit", || join.0.try_wait().ok().flatten()).await?;
         ensure!(
             exit_status.success(),
             "`muster server join` exited with {exit_status}; see {}",
             log(&directory).display()
         );
-        let mut serve = self.command(&directory);
-        serve.arg("serve").arg("--config").arg(&config);
-        let child = serve.spawn().context("failed to start `muster serve`")?;
-        self.processes.push(Process { id: server.id, ports, child, killed: false });
+        self.serve(server.id, &config, ports)?;
         let promote = ServerRequest { request_id: request_id(), server: server.id };
         session.call(async |client| client.servers().promote_server(promote.clone()).await).await?;
         let is_voter = |other: &Server| other.id == server.id && other.role == "voter" && other.has_data_keys;
@@ -187,7 +175,7 @@ impl Servers {
     /// Returns the servers' resource usage, or `None` if no servers run on this host.
     pub(super) fn usage(&self) -> Option<Usage> {
         let running = self.processes.iter().filter(|process| !process.killed);
-        let figures: Vec<Usage> = running.map(|process| process_usage(&process.child)).collect::<Option<_>>()?;
+        let figures: Vec<Usage> = running.map(|process| process_usage(&process.child.0)).collect::<Option<_>>()?;
         let processor = figures.iter().map(|figures| figures.processor).sum::<Duration>() + self.killed_cpu_time;
         let all_run = figures.len() == self.processes.len();
         let memory = all_run.then(|| figures.iter().filter_map(|figures| figures.memory).sum());
@@ -196,7 +184,7 @@ impl Servers {
 
     /// Suspends a server with SIGSTOP. Its connections stay open but silent.
     pub(super) fn freeze(&mut self, id: u64) -> anyhow::Result<Frozen> {
-        let pid = Pid::from_child(&self.process(id)?.child);
+        let pid = Pid::from_child(&self.process(id)?.child.0);
         kill_process(pid, Signal::STOP)?;
         Ok(Frozen(pid))
     }
@@ -208,11 +196,11 @@ impl Servers {
 
     /// Kills a server with SIGKILL, so that it cannot clean up, as in a power cut.
     pub(super) fn kill(&mut self, id: u64) -> anyhow::Result<()> {
-        let used = process_usage(&self.process(id)?.child);
+        let used = process_usage(&self.process(id)?.child.0);
         self.killed_cpu_time += used.map_or(Duration::ZERO, |figures| figures.processor);
         let process = self.process(id)?;
-        process.child.kill()?;
-        process.child.wait()?;
+        process.child.0.kill()?;
+        process.child.0.wait()?;
         process.killed = true;
         Ok(())
     }
@@ -220,7 +208,7 @@ impl Servers {
     /// Returns an error if a server exited unexpectedly.
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
         for process in self.processes.iter_mut().filter(|process| !process.killed) {
-            if let Some(status) = process.child.try_wait()? {
+            if let Some(status) = process.child.0.try_wait()? {
                 let log = log(&self.base_dir.join(format!("server-{}", process.id)));
                 bail!("server {} exited with {status}; its log: {}", process.id, tail(&log));
             }
@@ -231,25 +219,25 @@ impl Servers {
     /// Gracefully stops all running servers.
     pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
         for process in &mut self.processes {
-            if process.child.try_wait()?.is_none() {
-                kill_process(Pid::from_child(&process.child), Signal::TERM)?;
+            if process.child.0.try_wait()?.is_none() {
+                kill_process(Pid::from_child(&process.child.0), Signal::TERM)?;
             }
         }
         let deadline = Instant::now() + STOP_TIMEOUT;
         for process in &mut self.processes {
-            while process.child.try_wait()?.is_none() && Instant::now() < deadline {
+            while process.child.0.try_wait()?.is_none() && Instant::now() < deadline {
                 sleep(POLL_INTERVAL).await;
             }
         }
         Ok(())
     }
 
-    fn serve(&mut self, number: usize) -> anyhow::Result<()> {
-        let (config, ports) = self.prepare(number)?;
-        let mut serve = self.command(&self.base_dir.join(format!("server-{number}")));
+    /// Starts the server `id` with the settings file `config`, and logs to the same directory.
+    fn serve(&mut self, id: u64, config: &Path, ports: Ports) -> anyhow::Result<()> {
+        let mut serve = self.command(muster_common::files::parent_dir(config));
         serve.arg("serve").arg("--config").arg(config);
-        let child = serve.spawn().context("failed to start `muster serve`")?;
-        self.processes.push(Process { id: number as u64, ports, child, killed: false });
+        let child = ChildGuard(serve.spawn().context("failed to start `muster serve`")?);
+        self.processes.push(Process { id, ports, child, killed: false });
         Ok(())
     }
 
@@ -317,10 +305,6 @@ impl Servers {
                 Err(_) => self.check()?,
             }
         }
-    }
-
-    async fn wait_for_exit(&mut self, child: &mut Child) -> anyhow::Result<ExitStatus> {
-        self.until("`muster server join` to exit", || child.try_wait().ok().flatten()).await
     }
 }
 

@@ -20,7 +20,7 @@ use muster_state::{
 };
 use tokio::{
     sync::mpsc,
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, timeout_at},
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
@@ -28,7 +28,7 @@ use tonic::{Request, Response, Status, Streaming};
 use self::unapproved_limits::UnapprovedLimits;
 use super::signing;
 use super::{machine, wire};
-use crate::api::admin::stream::ResponseStream;
+use crate::api::admin::{RpcResult, stream::ResponseStream};
 use crate::api::caller;
 use crate::{
     context::Server,
@@ -71,10 +71,7 @@ muster_proto::impl_service!(
         type EnrolStream = ResponseStream<EnrolResponse>;
         type JoinServerStream = ResponseStream<JoinServerResponse>;
 
-        async fn enrol(
-            &self,
-            request: Request<Streaming<EnrolRequest>>,
-        ) -> Result<Response<ResponseStream<EnrolResponse>>, Status> {
+        async fn enrol(&self, request: Request<Streaming<EnrolRequest>>) -> RpcResult<ResponseStream<EnrolResponse>> {
             let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
             let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
             let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
@@ -91,7 +88,7 @@ muster_proto::impl_service!(
         async fn join_server(
             &self,
             request: Request<Streaming<EnrolRequest>>,
-        ) -> Result<Response<ResponseStream<JoinServerResponse>>, Status> {
+        ) -> RpcResult<ResponseStream<JoinServerResponse>> {
             let from = caller::address(&request).map(|address| address.to_string()).unwrap_or_default();
             let (responses, stream) = mpsc::channel(RESPONSE_QUEUE_CAPACITY);
             let (server, unapproved_limits) = (self.server.clone(), self.unapproved_limits.clone());
@@ -134,7 +131,7 @@ enum EnrolError {
 impl From<Refusal> for EnrolError {
     fn from(refusal: Refusal) -> Self {
         let reason = Reason::from_str_name(refusal.reason_code()).unwrap_or(Reason::Other);
-        Self::Refused(refused(reason, refusal.to_string(), false))
+        refused(reason, refusal.to_string(), false)
     }
 }
 
@@ -142,10 +139,10 @@ impl From<SignError> for EnrolError {
     fn from(error: SignError) -> Self {
         match error {
             SignError::Refused(refusal) => refusal.into(),
-            SignError::Statement(message) => Self::Refused(refused(Reason::BadStatement, message, false)),
-            SignError::Token(message) => Self::Refused(refused(Reason::TokenUnknown, message, false)),
-            SignError::Request(message) => Self::Refused(refused(Reason::BadCertificateRequest, message, false)),
-            other => Self::Refused(refused(Reason::Unavailable, other.to_string(), true)),
+            SignError::Statement(message) => refused(Reason::BadStatement, message, false),
+            SignError::Token(message) => refused(Reason::TokenUnknown, message, false),
+            SignError::Request(message) => refused(Reason::BadCertificateRequest, message, false),
+            other => retry_later(&other.to_string()),
         }
     }
 }
@@ -229,7 +226,7 @@ async fn wait_for_change<A>(
         () = responses.closed() => Err(EnrolError::Disconnected),
         () = server.stopping.cancelled() => Err(EnrolError::Failed(Status::unavailable("the server is stopping"))),
         changed = timeout_at(closing, changed) => match changed {
-            Err(_) => Err(EnrolError::Refused(refused(Reason::Unavailable, "still pending approval; reconnect to keep waiting".into(), true))),
+            Err(_) => Err(retry_later("still pending approval; reconnect to keep waiting")),
             Ok(changed) => changed.map_err(|_stopped| EnrolError::Disconnected),
         },
     }
@@ -255,7 +252,7 @@ async fn handshake<A>(
             "this server supports enrolment protocols {oldest} to {newest}, but the client uses {protocol}: \
                  {next}"
         );
-        return Err(EnrolError::Refused(refused(Reason::BadStatement, message, false)));
+        return Err(refused(Reason::BadStatement, message, false));
     }
     server.require_voter().map_err(SignError::from)?;
     let nonce = machine::nonce().map_err(|err| EnrolError::Failed(Status::internal(err.to_string())))?;
@@ -270,8 +267,7 @@ async fn handshake<A>(
 }
 
 async fn next(requests: &mut Streaming<EnrolRequest>, deadline: Instant) -> Result<RequestMessage, EnrolError> {
-    let message = timeout(deadline.saturating_duration_since(Instant::now()), requests.message()).await;
-    match message {
+    match timeout_at(deadline, requests.message()).await {
         Err(_) => Err(EnrolError::Failed(Status::deadline_exceeded("the enrolling machine took too long to answer"))),
         Ok(Err(status)) => Err(EnrolError::Failed(status)),
         Ok(Ok(None)) => Err(EnrolError::Disconnected),
@@ -295,17 +291,13 @@ fn is_admitted(server: &Server, id: &NodeId, csr: &[u8]) -> Result<Option<NodeId
         let Some(node) = state.nodes.get(id).or_else(worker) else {
             let text = "the approval request no longer exists: a user removed it, or the machine continues as another \
                  node; retrying";
-            return Err(EnrolError::Refused(refused(Reason::Unavailable, text.into(), true)));
+            return Err(retry_later(text));
         };
         let refusal = match (&node.locked, &node.approval_status) {
             (Some(reason), _) => Refusal::Locked(reason.clone()),
             (None, ApprovalStatus::Denied(reason)) => Refusal::Denied(reason.clone()),
             (None, ApprovalStatus::Pending { .. }) if node.probed_ms.is_some() => {
-                return Err(EnrolError::Refused(refused(
-                    Reason::Probe,
-                    "reconnect immediately to stay in the approval queue".into(),
-                    true,
-                )));
+                return Err(refused(Reason::Probe, "reconnect immediately to stay in the approval queue".into(), true));
             }
             (None, ApprovalStatus::Pending { .. }) => return Ok(None),
             (None, ApprovalStatus::Admitted(_)) => return Ok(Some(node.id.clone())),
@@ -336,8 +328,12 @@ fn issued(server: &Server, id: &NodeId, certificate: Certificate) -> Issued {
     }
 }
 
-fn refused(reason: Reason, message: String, retryable: bool) -> Refused {
-    Refused { reason: reason.into(), message, retryable }
+fn refused(reason: Reason, message: String, retryable: bool) -> EnrolError {
+    EnrolError::Refused(Refused { reason: reason.into(), message, retryable })
+}
+
+fn retry_later(message: &str) -> EnrolError {
+    refused(Reason::Unavailable, message.to_owned(), true)
 }
 
 fn answer(message: ResponseMessage) -> EnrolResponse {

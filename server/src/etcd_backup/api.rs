@@ -14,17 +14,17 @@ use muster_state::{
 use tonic::{Request, Response, Status};
 
 use super::{Download, Export, Taken};
-use crate::api::admin::{
-    RpcResult,
-    call::{read_mutation, read_request},
-    resolve,
-    stream::{self, ResponseStream, StreamClosed, StreamSender},
+use crate::api::{
+    admin::{
+        RpcResult,
+        call::{read_mutation, read_request},
+        resolve,
+        stream::{self, ResponseStream},
+    },
+    status::refusal_status,
 };
 use crate::{
-    api::{
-        caller,
-        status::{operation_status, propose_status},
-    },
+    api::caller,
     context::{OperationError, Server},
 };
 
@@ -35,19 +35,17 @@ pub(crate) fn take(
     let TakeEtcdSnapshotRequest { cluster: name, node, without_quorum } = read_request(request)?;
     let (id, own) = (cluster(server, &name)?, server.clone());
     let node = match (node.is_empty(), without_quorum) {
-        (true, false) => Ok(None),
-        (true, true) => Err(OperationError::invalid("node", "is required for a snapshot without quorum")),
-        (false, _) => server.store.read(|state| control_plane(state, &id, &node)).map(Some),
+        (true, false) => None,
+        (true, true) => return Err(OperationError::invalid("node", "is required for a snapshot without quorum").into()),
+        (false, _) => Some(server.store.read(|state| control_plane(state, &id, &node))?),
     };
-    let node = node.map_err(operation_status)?;
     Ok(stream::start(&server.stopping, move |reader| async move {
-        match Box::pin(super::now(&own, &id, node, without_quorum)).await {
-            Ok(Taken::Stored(snapshot)) => reader.send(render_snapshot(&own, &snapshot)).await,
-            Ok(Taken::Discarded { node, revision }) => {
+        match Box::pin(super::now(&own, &id, node, without_quorum)).await? {
+            Taken::Stored(snapshot) => reader.send(render_snapshot(&own, &snapshot)).await,
+            Taken::Discarded { node, revision } => {
                 let node_name = node.to_string();
                 reader.send(EtcdSnapshot { node_name, revision, without_quorum, ..EtcdSnapshot::default() }).await
             }
-            Err(error) => Err(reader.fail(operation_status(error)).await),
         }
     }))
 }
@@ -64,19 +62,19 @@ pub(crate) async fn pin(server: &Server, request: Request<PinEtcdSnapshotRequest
     let (request, PinEtcdSnapshotRequest { cluster: name, number, unpin, .. }) = read_mutation(server, request)?;
     let (id, ceiling_bytes) = (cluster(server, &name)?, server.snapshots.ceiling_bytes());
     let command = PinSnapshot { cluster: id.clone(), number, pinned: !unpin, ceiling_bytes };
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await?;
     let rendered = server.store.read(|state| {
         let snapshot = state.cluster(&id)?.snapshots.kept.iter().find(|snapshot| snapshot.number == number);
         snapshot.map(|it| super::wire::render(state, it)).ok_or_else(|| Refusal::not_found("snapshot", number))
     });
-    rendered.map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+    rendered.map(Response::new).map_err(|refusal| refusal_status(&refusal))
 }
 
 /// Accepts the data that a cluster's etcd holds now.
 pub(crate) async fn accept_data(server: &Server, request: Request<MaintenanceRequest>) -> RpcResult<Cluster> {
     let (request, body) = read_mutation(server, request)?;
     let id = cluster(server, &body.cluster)?;
-    server.store.propose_for(request, AcceptEtcdData { cluster: id.clone() }).await.map_err(propose_status)?;
+    server.store.propose_for(request, AcceptEtcdData { cluster: id.clone() }).await?;
     crate::maintenance::api::cluster_response(server, &id)
 }
 
@@ -84,16 +82,10 @@ pub(crate) async fn accept_data(server: &Server, request: Request<MaintenanceReq
 pub(crate) fn download(server: &Server, caller: caller::NodeCaller) -> Response<ResponseStream<SnapshotPart>> {
     let own = server.clone();
     stream::start_transfer(&server.stopping, move |reader| async move {
-        let mut download = match Box::pin(Download::begin(&own, caller.id, caller.key)).await {
-            Ok(download) => download,
-            Err(error) => return Err(reader.fail(operation_status(error)).await),
-        };
+        let mut download = Box::pin(Download::begin(&own, caller.id, caller.key)).await?;
         while !download.is_finished() {
-            let chunks = match download.next_chunks().await {
-                Ok(chunks) => chunks,
-                // The agent retries, and this server then chooses a copy again.
-                Err(error) => return Err(reader.fail(Status::unavailable(format!("{error:#}"))).await),
-            };
+            // After an error, the agent retries, and this server then chooses a copy again.
+            let chunks = download.next_chunks().await.map_err(|error| Status::unavailable(format!("{error:#}")))?;
             for sealed in chunks {
                 reader.send(SnapshotPart { enc: sealed.enc, ciphertext: sealed.ciphertext }).await?;
             }
@@ -109,12 +101,9 @@ pub(crate) fn export(
     let (caller, body) = (caller::user(&request)?.spiffe, read_request(request)?);
     let (id, own) = (cluster(server, &body.cluster)?, server.clone());
     Ok(stream::start_transfer(&server.stopping, move |reader| async move {
-        let mut export = match Box::pin(Export::begin(&own, &id, body.number, caller)).await {
-            Ok(export) => export,
-            Err(error) => return Err(reader.fail(operation_status(error)).await),
-        };
+        let mut export = Box::pin(Export::begin(&own, &id, body.number, caller)).await?;
         while !export.is_finished() {
-            let data = or_fail(export.next_chunk().await, &reader).await?;
+            let data = export.next_chunk().await.map_err(|error| Status::data_loss(format!("{error:#}")))?;
             let whole = export.is_finished().then(|| render_snapshot(&own, &export.snapshot));
             reader.send(EtcdSnapshotPart { data, whole }).await?;
         }
@@ -122,21 +111,10 @@ pub(crate) fn export(
     }))
 }
 
-/// Returns the bytes of `chunk`, or ends the stream with its error.
-pub(crate) async fn or_fail<T: Send + 'static>(
-    chunk: anyhow::Result<Vec<u8>>,
-    reader: &StreamSender<T>,
-) -> Result<Vec<u8>, StreamClosed> {
-    match chunk {
-        Ok(chunk) => Ok(chunk),
-        Err(error) => Err(reader.fail(Status::data_loss(format!("{error:#}"))).await),
-    }
-}
-
 /// Resolves `name` to a cluster id. Fails if this server is not a voter.
 fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
-    server.keys().map_err(|error| operation_status(error.into()))?;
-    crate::maintenance::api::cluster(server, name)
+    server.keys()?;
+    Ok(resolve::existing_cluster_id(server, name)?)
 }
 
 fn render_snapshot(server: &Server, snapshot: &Snapshot) -> EtcdSnapshot {

@@ -16,7 +16,7 @@ use muster_state::{
     record::{Node, Role, TokenStatus, UserRole, UserScope},
 };
 use rustls_pki_types::CertificateDer;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::{
     api::admin::{RpcResult, call::role, confine::scope},
@@ -46,8 +46,8 @@ pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
     {
         return Err(read_status(error));
     }
-    render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, (role(server, request), &scope))
-        .map(Response::new)
+    let access = (role(server, request), &scope);
+    Ok(Response::new(render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, access)))
 }
 
 /// Builds the fleet overview for `muster status`. `seen` is the last known status of the Raft
@@ -57,13 +57,13 @@ pub(crate) fn render(
     (seen, stale): (&Group, bool),
     cluster: &str,
     (role, scope): (UserRole, &UserScope),
-) -> Result<Overview, Status> {
+) -> Overview {
     let (raft, now_ms) = (server.store.status(), server.store.now_ms());
     let pin = server.anchors.get().pin();
     let (of_state, servers) = server
         .store
         .read(|state| (from_state(state, now_ms, cluster, scope), wire::items(state, seen, ServerSelection::Present)));
-    Ok(Overview {
+    Overview {
         fleet: server.fleet.to_string(),
         server_id: raft.id,
         leader_id: raft.leader.unwrap_or_default(),
@@ -79,7 +79,7 @@ pub(crate) fn render(
         role: wire_role(role).into(),
         server_time: timestamp(server.store.clock_ms()),
         ..of_state
-    })
+    }
 }
 
 fn boot_release(release: &Release) -> BootRelease {

@@ -15,8 +15,8 @@ use muster_state::{
 };
 use sha2::{Digest as _, Sha256};
 
-use crate::audit::log;
 use crate::history::History;
+use crate::{audit::log, context::keyring};
 use crate::{
     context::{OperationError, Server, sealed_secret::Secret},
     etcd_backup::Source,
@@ -108,7 +108,7 @@ pub async fn build(server: &Server, recipient: Recipient, with_snapshots: bool) 
             None => missing.push(cluster.spec.name.clone()),
         }
     }
-    let root_key = root_key(&capture.fleet, &keys.sealer)?;
+    let root_key = keyring::root_key(&capture.fleet, &keys.sealer)?;
     let archive = tokio::task::spawn_blocking(move || seal(&capture, &keys.sealer, index, &recipient, inputs));
     let archive = archive.await.context("building the backup")??;
     Ok(Backup { content: chunks(archive, snapshots.into()), root_key, missing })
@@ -131,11 +131,6 @@ fn chunks(archive: Archive, snapshots: VecDeque<Source>) -> Chunks<'static> {
         Ok(Some((chunk, (Some(archive), snapshots))))
     });
     chunks.boxed()
-}
-
-fn root_key(fleet: &Fleet, sealer: &Sealer) -> anyhow::Result<SecretBytes> {
-    let sealed = fleet.keys.get("root");
-    Ok(Secret::FleetKey("root").open(sealer, sealed.context("the fleet has no root CA key")?)?.into())
 }
 
 async fn newest_available<'a>(server: &Server, cluster: &'a Cluster) -> Option<(&'a Snapshot, Source)> {
@@ -178,7 +173,7 @@ pub fn seal(
     let data_keys = data_keys.collect::<Result<Vec<_>, _>>()?;
     let head =
         Head { fleet: fleet.id.to_string(), created_ms: *now_ms, index, version: env!("CARGO_PKG_VERSION").to_owned() };
-    let root_key = root_key(fleet, sealer)?;
+    let root_key = keyring::root_key(fleet, sealer)?;
     let input = ArchiveInput { head, root_key, data_keys, state, audit: Box::new(|| audit.clone().pages()), snapshots };
     Archive::new(recipient, input).context("encrypting the backup").map_err(OperationError::Internal)
 }

@@ -3,7 +3,6 @@
 
 use anyhow::Context as _;
 use muster_secrets::pki::Successor;
-use muster_secrets::seal::SecretBytes;
 use muster_state::{
     Bytes, Request, State,
     command::{FinishCaRotation, RotateCa},
@@ -11,7 +10,7 @@ use muster_state::{
 };
 use muster_trust::{Anchor, ServerVerifier};
 
-use crate::context::{OperationError, Server, sealed_secret::Secret};
+use crate::context::{OperationError, Server, keyring};
 
 /// Maximum number of node names in the status of a CA rotation. Further nodes are only counted.
 const NAMED_MAX: usize = 20;
@@ -39,8 +38,7 @@ pub async fn run(server: &Server, request: Request) -> Result<(), OperationError
     let (keys, now_ms) = (server.keys()?, server.store.clock_ms());
     let fleet = server.store.read(|state| state.fleet.clone()).context("the fleet has not been created")?;
     let revision = |role: &str| fleet.keys.get(role).map_or(1, |key| key.revision + 1);
-    let sealed = fleet.keys.get("root").context("the fleet has no root CA key")?;
-    let root_key = SecretBytes::from(Secret::FleetKey("root").open(&keys.sealer, sealed)?);
+    let root_key = keyring::root_key(&fleet, &keys.sealer)?;
     let Successor { fleet: new, crossing } = keys.pki.successor(&root_key, now_ms).context("generating the new CAs")?;
     let (intermediates, sealed) = super::create::stored(&new.pki, &new.root_key, &keys.sealer, revision)?;
     let (root, crossing) = (Bytes(new.pki.root().to_vec()), crossing.iter().map(|der| Bytes(der.to_vec())).collect());

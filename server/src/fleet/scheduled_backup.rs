@@ -94,9 +94,7 @@ async fn lead(server: Server, settings: Option<&Settings>) {
         let wait = settings.map_or(Duration::MAX, |settings| settings.time_until_due(&before, server.store.now_ms()));
         let wait = wait.max(not_before.saturating_duration_since(Instant::now()));
         if before.requested == before.answered && !wait.is_zero() {
-            if let Ok(Err(_stopped)) = timeout(wait.min(CHECK_INTERVAL_MAX), watch.changed()).await {
-                return;
-            }
+            let Ok(()) = watch.changed_or_elapsed(wait.min(CHECK_INTERVAL_MAX)).await else { return };
             continue;
         }
         let mut stored = None;

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use muster_common::files::keep_owner;
 use muster_secrets::seal::{KeySource, KeySourceError, PassphraseSource, ProcessEnvironment, SealKey, create_key_file};
 
-use crate::config::{Config, SealKind};
+use crate::config::{Config, SealKind, process_variable};
 
 /// Environment variable in which systemd passes the credentials directory.
 const CREDENTIALS: &str = "CREDENTIALS_DIRECTORY";
@@ -25,7 +25,7 @@ const PASSPHRASE_VARIABLE: &str = "MUSTER_SEAL_PASSPHRASE";
 /// Returns an error if the key is missing, invalid or readable by other users.
 pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::Result<SealKey> {
     let credentials = || {
-        let directory = variable(CREDENTIALS)
+        let directory = process_variable(CREDENTIALS)
             .with_context(|| format!("${CREDENTIALS} is not set: is this a systemd unit with LoadCredential=?"));
         directory.map(PathBuf::from)
     };
@@ -36,13 +36,15 @@ pub fn find(config: &Config, first: bool, made: impl FnOnce(&Path)) -> anyhow::R
             Some(path) => KeySource::File(path.clone()),
             None => KeySource::Credential { directory: credentials()?, name: KEY.into() },
         },
-        SealKind::Passphrase => KeySource::Passphrase(match (&config.seal.path, variable(PASSPHRASE_VARIABLE)) {
-            (Some(path), _) => PassphraseSource::File(path.clone()),
-            (None, Some(_)) => PassphraseSource::Environment { variable: PASSPHRASE_VARIABLE.into() },
-            (None, None) => PassphraseSource::File(credentials()?.join(PASSPHRASE)),
-        }),
+        SealKind::Passphrase => {
+            KeySource::Passphrase(match (&config.seal.path, process_variable(PASSPHRASE_VARIABLE)) {
+                (Some(path), _) => PassphraseSource::File(path.clone()),
+                (None, Some(_)) => PassphraseSource::Environment { variable: PASSPHRASE_VARIABLE.into() },
+                (None, None) => PassphraseSource::File(credentials()?.join(PASSPHRASE)),
+            })
+        }
     };
-    let mut process_environment = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
+    let mut process_environment = ProcessEnvironment { environment: &process_variable, input: &mut std::io::empty() };
     match source.load(&mut process_environment) {
         Err(KeySourceError::Unreadable { path, .. })
             if config.seal.kind == SealKind::File && first && !path.exists() =>
@@ -84,12 +86,7 @@ pub fn load_previous(config: &Config) -> anyhow::Result<Option<SealKey>> {
         SealKind::File | SealKind::Credential | SealKind::Command => KeySource::File(path.clone()),
         SealKind::Passphrase => KeySource::Passphrase(PassphraseSource::File(path.clone())),
     };
-    let mut process_environment = ProcessEnvironment { environment: &variable, input: &mut std::io::empty() };
+    let mut process_environment = ProcessEnvironment { environment: &process_variable, input: &mut std::io::empty() };
     let loaded = source.load(&mut process_environment);
     loaded.map(Some).with_context(|| format!("seal.previous: {}", path.display()))
-}
-
-#[expect(clippy::disallowed_methods, reason = "systemd passes the credentials directory in the environment")]
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
 }

@@ -11,18 +11,18 @@ use muster_state::{
 use tonic::{Request, Response, Status};
 
 use super::wire::lock;
-use crate::api::admin::{
-    RpcResult,
-    call::{read_mutation, read_request, workers_only},
-    confine::scope,
-    page::page,
-    resolve,
+use crate::api::{
+    admin::{
+        RpcResult,
+        call::{read_mutation, read_request, workers_only},
+        confine::scope,
+        page::page,
+        resolve,
+    },
+    status::refusal_status,
 };
 use crate::clusters::wire::etcd;
-use crate::{
-    api::status::{operation_status, propose_status},
-    context::{OperationError, Server},
-};
+use crate::context::{OperationError, Server};
 
 /// The maximum number of jobs in a list response. The jobs and their reported results must fit in
 /// one gRPC message.
@@ -31,11 +31,11 @@ const LISTED_MAX: usize = 1_000;
 pub(crate) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
     let (request, SubmitJobRequest { node, kind, argument, after, .. }) = read_mutation(server, request)?;
-    let node = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
-    let kind: JobKind = kind.parse().map_err(|_| invalid("kind", "is not known to this server"))?;
+    let node = server.store.read(|state| resolve::node_id(state, "node", &node))?;
+    let kind: JobKind = kind.parse().map_err(|_| OperationError::invalid("kind", "is not known to this server"))?;
     let after = (!after.is_empty()).then_some(JobId(after));
     let command = SubmitJob { node, kind, argument, after, by_administrator };
-    let number = server.store.propose_for(request, command).await.map_err(propose_status)?;
+    let number = server.store.propose_for(request, command).await?;
     Ok(view(server, &JobId::numbered(number)))
 }
 
@@ -43,11 +43,7 @@ pub(crate) async fn cancel(server: &Server, request: Request<CancelJobRequest>) 
     let by_administrator = !workers_only(server, &request);
     let (request, body) = read_mutation(server, request)?;
     let job = JobId(body.job);
-    server
-        .store
-        .propose_for(request, CancelJob { job: job.clone(), by_administrator })
-        .await
-        .map_err(propose_status)?;
+    server.store.propose_for(request, CancelJob { job: job.clone(), by_administrator }).await?;
     Ok(view(server, &job))
 }
 
@@ -61,8 +57,7 @@ fn view(server: &Server, id: &JobId) -> Response<Job> {
 pub(crate) fn list(server: &Server, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
     let (scope, list_request) = (scope(server, &request)?, read_request(request)?);
     let now_ms = server.store.now_ms();
-    let jobs = server.store.read(|state| matching_jobs(state, &list_request, &scope, now_ms));
-    jobs.map(Response::new).map_err(operation_status)
+    Ok(Response::new(server.store.read(|state| matching_jobs(state, &list_request, &scope, now_ms))?))
 }
 
 fn matching_jobs(
@@ -94,24 +89,20 @@ pub(crate) async fn release_lock(
     request: Request<ReleaseLockRequest>,
 ) -> RpcResult<ReleaseLockResponse> {
     let (request, ReleaseLockRequest { cluster, kind, holder, reason, dry_run, .. }) = read_mutation(server, request)?;
-    let kind = kind.parse().map_err(|_| invalid("kind", "must be init, etcd-join or control-plane"))?;
+    let kind = kind.parse().map_err(|_| OperationError::invalid("kind", "must be init, etcd-join or control-plane"))?;
     let (command, before) = server.store.read(|state| {
-        let cluster = resolve::cluster(state, "cluster", &cluster).map_err(operation_status)?;
+        let cluster = resolve::cluster(state, "cluster", &cluster)?;
         let holder = if dry_run { state.lock(cluster, kind).holder } else { Some(NodeId::from(holder)) };
-        let holder = holder.ok_or_else(|| invalid("kind", "no node in the cluster holds this lock"))?;
+        let holder = holder.ok_or_else(|| OperationError::invalid("kind", "no node in the cluster holds this lock"))?;
         let command = ReleaseLock { cluster: cluster.id.clone(), kind, holder, reason };
         if dry_run {
-            command.check(state).map_err(|refusal| propose_status(refusal.into()))?;
+            command.check(state).map_err(|refusal| refusal_status(&refusal))?;
         }
         let lock = Some(lock::render(state, cluster, kind));
         Ok::<_, Status>((command, ReleaseLockResponse { lock, etcd: etcd::last_seen(state, cluster) }))
     })?;
     if !dry_run {
-        server.store.propose_for(request, command).await.map_err(propose_status)?;
+        server.store.propose_for(request, command).await?;
     }
     Ok(Response::new(before))
-}
-
-fn invalid(field: &str, problem: &str) -> Status {
-    operation_status(OperationError::invalid(field, problem))
 }

@@ -21,7 +21,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::kubelet_certificate::{self, KubeletCertificateParams};
-use crate::api::admin::stream::ResponseStream;
+use crate::api::admin::{RpcResult, stream::ResponseStream};
 use crate::api::{
     caller,
     listener::{Connection, LastActivity},
@@ -51,7 +51,7 @@ impl Join {
     /// Identifies the calling node. Fails if this server is a learner, so that the agent tries
     /// another server.
     fn caller<T>(&self, request: &Request<T>) -> Result<caller::NodeCaller, Status> {
-        self.server.require_voter().map_err(|error| status::operation_status(error.into()))?;
+        self.server.require_voter()?;
         caller::node(request)
     }
 
@@ -74,10 +74,7 @@ muster_proto::impl_service!(
         type GetSnapshotStream = ResponseStream<SnapshotPart>;
         type GetArtifactFileStream = ResponseStream<ArtifactChunk>;
 
-        async fn tunnel(
-            &self,
-            request: Request<Streaming<TunnelFrame>>,
-        ) -> Result<Response<ResponseStream<TunnelFrame>>, Status> {
+        async fn tunnel(&self, request: Request<Streaming<TunnelFrame>>) -> RpcResult<ResponseStream<TunnelFrame>> {
             let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
             let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
             let is_allowed = move |state: &State| {
@@ -99,10 +96,7 @@ muster_proto::impl_service!(
             Ok(Response::new(Box::pin(frames.map(Ok).take_until(revoked))))
         }
 
-        async fn attach(
-            &self,
-            request: Request<Streaming<AgentMessage>>,
-        ) -> Result<Response<ResponseStream<ServerMessage>>, Status> {
+        async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> RpcResult<ResponseStream<ServerMessage>> {
             let node = self.writer(&request)?;
             let last_activity =
                 request.extensions().get::<Connection>().map_or_else(LastActivity::now, |it| it.last_activity.clone());
@@ -128,30 +122,27 @@ muster_proto::impl_service!(
             Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
         }
 
-        async fn put_snapshot(&self, request: Request<SnapshotChunk>) -> Result<Response<PutSnapshotResponse>, Status> {
+        async fn put_snapshot(&self, request: Request<SnapshotChunk>) -> RpcResult<PutSnapshotResponse> {
             let piece = etcd_backup::wire::parse_piece(self.caller(&request)?, request.into_inner());
             etcd_backup::receive(&self.server, piece).await.map_err(status::signing_status)?;
             Ok(Response::new(PutSnapshotResponse {}))
         }
 
-        async fn get_snapshot(
-            &self,
-            request: Request<GetSnapshotRequest>,
-        ) -> Result<Response<ResponseStream<SnapshotPart>>, Status> {
+        async fn get_snapshot(&self, request: Request<GetSnapshotRequest>) -> RpcResult<ResponseStream<SnapshotPart>> {
             Ok(etcd_backup::api::download(&self.server, self.writer(&request)?))
         }
 
         async fn get_artifact_file(
             &self,
             request: Request<GetArtifactFileRequest>,
-        ) -> Result<Response<ResponseStream<ArtifactChunk>>, Status> {
+        ) -> RpcResult<ResponseStream<ArtifactChunk>> {
             artifacts::api::download(&self.server, self.caller(&request)?, request.into_inner()).await
         }
 
         async fn issue_kubelet_certificate(
             &self,
             request: Request<IssueKubeletCertificateRequest>,
-        ) -> Result<Response<IssueKubeletCertificateResponse>, Status> {
+        ) -> RpcResult<IssueKubeletCertificateResponse> {
             let node = self.writer(&request)?;
             let IssueKubeletCertificateRequest { attempt, csr_der } = request.into_inner();
             let params = KubeletCertificateParams { node: node.id, key: node.key, attempt, csr: csr_der.into() };
@@ -159,7 +150,7 @@ muster_proto::impl_service!(
             Ok(Response::new(IssueKubeletCertificateResponse { certificate_der: certificate.0 }))
         }
 
-        async fn renew(&self, request: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
+        async fn renew(&self, request: Request<RenewRequest>) -> RpcResult<RenewResponse> {
             let node = self.writer(&request)?;
             let RenewRequest { csr_der, generation, device_key } = request.into_inner();
             let device_key = device_key.map(enrolment::wire::device_key_proof);

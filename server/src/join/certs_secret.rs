@@ -3,7 +3,6 @@
 //! when the token expires.
 
 use anyhow::{Context as _, anyhow};
-use jiff::Timestamp;
 use muster_kubeadm::{
     certs_secret::{Files, OWNER_DESCRIPTION, Owner, generate_manifest},
     config::etcd_topology,
@@ -17,7 +16,10 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::payload::open_certificate_key;
-use crate::context::{Server, sealed_secret::Secret};
+use crate::{
+    clock::to_timestamp,
+    context::{Server, sealed_secret::Secret},
+};
 
 /// Lifetime of an uploaded `kubeadm-certs` Secret, as in kubeadm (`DefaultCertTokenDuration`). The
 /// Secret expires even if Muster is down.
@@ -43,9 +45,7 @@ pub fn owner(cluster: &ClusterId, now_ms: u64) -> anyhow::Result<SecretManifest>
     let random = BootstrapToken::generate().map_err(|err| anyhow!(err))?;
     let whole = Zeroizing::new(format!("{}.{}", owner_id(cluster), random.expose_secret()));
     let token = BootstrapToken::parse(&whole).map_err(|err| anyhow!(err))?;
-    let until = i64::try_from(now_ms.saturating_add(LIFETIME_MS)).ok();
-    let expires =
-        until.and_then(|ms| Timestamp::from_millisecond(ms).ok()).context("bootstrap token expiry is out of range")?;
+    let expires = to_timestamp(now_ms.saturating_add(LIFETIME_MS)).context("bootstrap token expiry is out of range")?;
     let description = Some(OWNER_DESCRIPTION.to_owned());
     let secret = TokenSecret { usages: Usages::NONE, groups: Vec::new(), expires: Some(expires), description };
     Ok(secret.manifest(&token)?)
@@ -71,7 +71,7 @@ pub fn render(server: &Server, cluster: &Cluster, owner: &Owner) -> anyhow::Resu
         };
         files.insert(file.data_key.to_owned(), plain);
     }
-    let key = open_certificate_key(server, &cluster.id, cluster)?;
+    let key = open_certificate_key(server, cluster)?;
     Ok(generate_manifest(topology, &files, &key, Some(owner))?)
 }
 

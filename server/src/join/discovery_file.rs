@@ -21,8 +21,11 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::payload::open_token;
-use crate::context::{NotAVoter, Server};
 use crate::store::ProposeError;
+use crate::{
+    clusters::client_identity,
+    context::{NotAVoter, Server},
+};
 
 /// The deduplication window for discovery file downloads. Within it, downloads with the same token
 /// from the same network produce only one event.
@@ -62,13 +65,6 @@ pub struct DiscoveryFiles {
     recorded: Mutex<BTreeMap<(TokenId, IpAddr), Instant>>,
 }
 
-/// The cluster details that go into a discovery file.
-struct ClusterAddress {
-    cluster: ClusterId,
-    endpoint: String,
-    ca_pem: String,
-}
-
 impl DiscoveryFiles {
     /// Creates the discovery file service for `server`'s clusters.
     #[must_use]
@@ -88,23 +84,18 @@ impl DiscoveryFiles {
         presented: Option<&BootstrapToken>,
         from: IpAddr,
     ) -> Result<SecretText, DiscoveryFileError> {
-        let address = self.cluster_address(cluster).ok_or(DiscoveryFileError::Unknown)?;
+        let found = self.server.store.read(|state| {
+            let cluster = state.cluster_named(cluster)?;
+            Some((cluster.id.clone(), cluster.endpoint().to_owned(), client_identity::ca(cluster)?.to_owned()))
+        });
+        let (cluster, endpoint, ca_pem) = found.ok_or(DiscoveryFileError::Unknown)?;
         let endpoint: Endpoint =
-            address.endpoint.parse().map_err(|err| damaged(&anyhow!("invalid stored cluster endpoint: {err}")))?;
-        let file = discovery::Discovery { ca_pem: &address.ca_pem, endpoint: &endpoint };
+            endpoint.parse().map_err(|err| damaged(&anyhow!("invalid stored cluster endpoint: {err}")))?;
+        let file = discovery::Discovery { ca_pem: &ca_pem, endpoint: &endpoint };
         let Some(presented) = presented else { return Ok(SecretText::from(file.cluster_info())) };
-        let (token, role) = self.verify_token(&address.cluster, presented)?;
+        let (token, role) = self.verify_token(&cluster, presented)?;
         self.record(token, role, from).await?;
         Ok(file.file_with_token(presented))
-    }
-
-    fn cluster_address(&self, name: &str) -> Option<ClusterAddress> {
-        self.server.store.read(|state| {
-            let cluster = state.clusters.values().find(|cluster| cluster.spec.name == name)?;
-            let ca = cluster.certificates.iter().find(|ca| ca.name == "ca.crt")?;
-            let (cluster, endpoint, ca_pem) = (cluster.id.clone(), cluster.endpoint().to_owned(), ca.pem.clone());
-            Some(ClusterAddress { cluster, endpoint, ca_pem })
-        })
     }
 
     /// Checks that `presented` is a valid join command token of `cluster`. The check writes nothing

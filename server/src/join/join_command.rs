@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use muster_kubeadm::{
     config,
     endpoint::DEFAULT_PORT,
-    join_command::{DiscoveryMethod, Https, JoinCommand, Trust},
+    join_command::{DiscoveryMethod, Https, JoinCommand},
     pin::pins_of_pem,
 };
 use muster_secrets::pki::certificates_to_pem;
@@ -20,8 +20,11 @@ use muster_state::{
 };
 
 use super::payload::{open_certificate_key, open_token};
-use crate::context::{OperationError, Server, urls::DiscoveryLocation};
 use crate::store::ProposeError;
+use crate::{
+    clusters::client_identity,
+    context::{OperationError, Server, urls::DiscoveryLocation},
+};
 
 /// A request for a join command.
 #[derive(Clone, Debug)]
@@ -116,7 +119,7 @@ pub async fn run(
     id: &ClusterId,
     params: JoinCommandParams,
 ) -> Result<PrintedJoinCommand, OperationError> {
-    let cluster = cluster(server, id)?;
+    let cluster = server.cluster(id)?;
     let role = role(&cluster, &params)?;
     server.store.read(|state| refuse_taken(state, id, params.node_name.as_ref())).map_err(ProposeError::Refused)?;
     check(&cluster, role, &params)?;
@@ -132,7 +135,7 @@ pub async fn run(
     // released.
     server.store.propose(ReleaseJoinCommand { token: token.clone(), role, caller: params.caller }).await?;
     // Read again: the certificate key may have been replaced while waiting for the token.
-    let cluster = self::cluster(server, id)?;
+    let cluster = server.cluster(id)?;
     let record = server.store.read(|state| state.bootstrap_tokens.get(&token).cloned());
     let record = record
         .ok_or_else(|| OperationError::FailedPrecondition(format!("token {token} was revoked during the request")))?;
@@ -174,10 +177,6 @@ fn role(cluster: &Cluster, params: &JoinCommandParams) -> Result<Role, Operation
         }
         (role, named) => Ok(role.or(named.map(|(pool, _)| pool.role)).unwrap_or(Role::Worker)),
     }
-}
-
-fn cluster(server: &Server, id: &ClusterId) -> Result<Cluster, OperationError> {
-    Ok(server.store.read(|state| state.cluster(id).cloned()).map_err(crate::store::ProposeError::Refused)?)
 }
 
 /// Rejects a request for a join command whose role or discovery method cannot work in this cluster.
@@ -238,15 +237,11 @@ fn render(
     discovery: Discovery,
 ) -> Result<SecretText, OperationError> {
     let token = open_token(server, record)?;
-    let ca = cluster
-        .certificates
-        .iter()
-        .find(|ca| ca.name == "ca.crt")
-        .ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
-    let pins = pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?;
+    let ca = client_identity::ca(cluster).ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
+    let pins = pins_of_pem(ca.as_bytes()).map_err(|err| anyhow!(err))?;
     let endpoint = cluster.endpoint().parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?;
     let key = match record.purpose.join_command_role() {
-        Some(Role::ControlPlane) => Some(open_certificate_key(server, &cluster.id, cluster)?),
+        Some(Role::ControlPlane) => Some(open_certificate_key(server, cluster)?),
         Some(Role::Worker) | None => None,
     };
     let location = discovery_location(server, discovery)?;
@@ -260,7 +255,7 @@ fn render(
             root: root.as_deref(),
             embedded: discovery == Discovery::HttpsEmbedded,
         }),
-        None => DiscoveryMethod::Token { endpoint: &endpoint, trust: Trust::Pins(&pins) },
+        None => DiscoveryMethod::Token { endpoint: &endpoint, pins: &pins },
     };
     let line = JoinCommand {
         discovery: by,

@@ -14,7 +14,7 @@ mod restore_job;
 use anyhow::{Context as _, anyhow};
 use muster_kubeadm::{certificate_key::CertificateKey, endpoint::Endpoint, token, version::KubernetesVersion};
 use muster_state::{
-    ClusterId, JobId, NodeId, TokenId,
+    JobId, NodeId, TokenId,
     record::{BootstrapToken, Cluster, Job, JobKind, Node, Placement, Pool},
 };
 use zeroize::Zeroizing;
@@ -52,9 +52,13 @@ pub struct File {
 }
 
 impl File {
+    /// Creates a file that stays on the node.
+    fn persistent(path: &str, mode: u32, content: &str) -> Self {
+        Self { path: path.to_owned(), mode, content: Zeroizing::new(content.as_bytes().to_vec()), transient: false }
+    }
+
     fn transient(name: &str, content: &str) -> Self {
-        let content = Zeroizing::new(content.as_bytes().to_vec());
-        Self { path: format!("{RUN_DIR}/{name}"), mode: 0o600, content, transient: true }
+        Self { transient: true, ..Self::persistent(&format!("{RUN_DIR}/{name}"), 0o600, content) }
     }
 }
 
@@ -150,11 +154,7 @@ pub(super) fn open_token(server: &Server, record: &BootstrapToken) -> anyhow::Re
 }
 
 /// Decrypts the cluster's current certificate key, which encrypts the `kubeadm-certs` Secret.
-pub(super) fn open_certificate_key(
-    server: &Server,
-    id: &ClusterId,
-    cluster: &Cluster,
-) -> anyhow::Result<CertificateKey> {
-    let text = Secret::CertificateKey(id).open_text(&server.keys()?.sealer, &cluster.certificate_key)?;
+pub(super) fn open_certificate_key(server: &Server, cluster: &Cluster) -> anyhow::Result<CertificateKey> {
+    let text = Secret::CertificateKey(&cluster.id).open_text(&server.keys()?.sealer, &cluster.certificate_key)?;
     CertificateKey::parse(&text).context("a stored certificate key is malformed")
 }

@@ -41,10 +41,7 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
     if NO_VERSION.iter().any(|check| report.finding(check).is_some_and(|finding| finding.fatal)) {
         return String::new();
     }
-    match skew(spec, report) {
-        Ok(()) => String::new(),
-        Err(problem) => problem,
-    }
+    skew(spec, report).err().unwrap_or_default()
 }
 
 /// Returns a message if a joining machine's address conflicts with the cluster's subnets or with

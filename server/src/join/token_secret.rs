@@ -1,7 +1,6 @@
 //! Renders a bootstrap token as the Kubernetes Secret that registers it in its cluster.
 
 use anyhow::Context as _;
-use jiff::Timestamp;
 use muster_kubeadm::{
     group::BootstrapGroup,
     redacted::SecretManifest,
@@ -11,7 +10,7 @@ use muster_kubeadm::{
 use muster_state::record::{BootstrapToken, ClusterSpec, Discovery, Purpose, Role};
 
 use super::payload::open_token;
-use crate::context::Server;
+use crate::{clock::to_timestamp, context::Server};
 
 /// A decrypted bootstrap token and its Kubernetes Secret.
 pub struct TokenObject {
@@ -41,11 +40,10 @@ pub fn render(server: &Server, spec: &ClusterSpec, record: &BootstrapToken) -> a
         }
     };
     let end_ms = server.store.read(|state| state.wall_ms(record.secret_expiry_ms()));
-    let expires = i64::try_from(end_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let secret = TokenSecret {
         usages,
         groups: vec![BootstrapGroup::for_cluster_role(&spec.name, token_role(server, record))?],
-        expires: Some(expires.context("bootstrap token expiry is out of range")?),
+        expires: Some(to_timestamp(end_ms).context("bootstrap token expiry is out of range")?),
         description: Some(description),
     };
     Ok(TokenObject { secret: secret.manifest(&token)?, token, signing: usages.signing })

@@ -72,7 +72,7 @@ impl Access {
             Identity::Routine => client_identity::issue(server, cluster),
             Identity::Administrator(purpose) => client_identity::issue_for_administrator(server, cluster, purpose),
         };
-        let credential = credential.map_err(|err| LinkError::down(LinkCondition::Failing, format!("{err:#}")))?;
+        let credential = credential.map_err(|err| LinkError::failing(format!("{err:#}")))?;
         if credential.is_none() && identity != Identity::Anonymous {
             let fix = format!("`muster cluster credentials {} --kubeconfig FILE`", cluster.spec.name);
             let message = format!("Muster does not hold the CA key, so it needs a kubeconfig: {fix}");

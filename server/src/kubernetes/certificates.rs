@@ -16,7 +16,7 @@ use muster_kubeadm::{
 use muster_state::{
     ClusterId, State,
     command::{AdvanceCertsSecret, CertificatesStep, ReplaceCertificateKey},
-    record::{Cluster, LinkCondition},
+    record::Cluster,
 };
 use zeroize::Zeroizing;
 
@@ -56,12 +56,7 @@ pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
             Some((CertsAction::Upload, record)) => upload(&client, server, &record).await?,
             Some((CertsAction::EndWindow, record)) => end_window(server, &record).await?,
             Some((CertsAction::Delete, record)) => delete(&client, server, &record).await?,
-            None => tokio::select! {
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
-                changed = watch.changed() => {
-                    if changed.is_err() { return Err(LinkError::Undecided("the server is shutting down".into())) }
-                }
-            },
+            None => watch.changed_or_elapsed(POLL_INTERVAL).await?,
         }
     }
 }
@@ -77,7 +72,7 @@ fn next_action(state: &State, id: &ClusterId, now_ms: u64) -> Option<CertsAction
 }
 
 fn failing(err: &anyhow::Error) -> LinkError {
-    LinkError::down(LinkCondition::Failing, format!("{NAME}: {err:#}"))
+    LinkError::failing(format!("{NAME}: {err:#}"))
 }
 
 /// Uploads the `kubeadm-certs` Secret. First creates the bootstrap token that owns it, so that the

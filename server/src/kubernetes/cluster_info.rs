@@ -12,7 +12,12 @@ use muster_state::{
     record::{Cluster, LinkCondition},
 };
 
-use super::{cluster_change_filter, error::LinkError, http_calls::raw, settings};
+use super::{
+    cluster_change_filter,
+    error::{LinkError, optional},
+    http_calls::raw,
+    settings,
+};
 use crate::context::Server;
 
 /// The interval between checks of whether `cluster-info` is publicly readable.
@@ -74,9 +79,7 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
 }
 
 async fn until_close_requested(server: &Server, id: &ClusterId) -> Result<(), LinkError> {
-    let close_requested =
-        server.store.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(()));
-    close_requested.await.map_err(|_| LinkError::Undecided("the server is shutting down".into()))
+    Ok(server.store.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(())).await?)
 }
 
 async fn is_public(anonymous: &Client) -> Result<bool, LinkError> {
@@ -104,11 +107,7 @@ async fn is_still_public(anonymous: &Client) -> Result<bool, LinkError> {
 
 /// Deletes the binding that makes `cluster-info` public, and returns whether it existed.
 pub(super) async fn close(client: &Client) -> Result<bool, LinkError> {
-    match raw(client, Method::DELETE, &binding(), None).await {
-        Ok(_) => Ok(true),
-        Err(LinkError::Absent) => Ok(false),
-        Err(other) => Err(other),
-    }
+    Ok(optional(raw(client, Method::DELETE, &binding(), None).await)?.is_some())
 }
 
 async fn record_public_access(server: &Server, id: &ClusterId, public: bool) -> Result<(), LinkError> {

@@ -31,7 +31,7 @@ use super::{
     watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
 use crate::{
-    clock::now_ms,
+    clock::{now_ms, to_timestamp},
     store::{ProposeError, StateStore},
 };
 
@@ -250,7 +250,7 @@ async fn write_verdict(
     verdict: &str,
     why: &str,
 ) -> Result<(), LinkError> {
-    let now = Time(k8s_openapi::jiff::Timestamp::from_second(seconds_now()).unwrap_or_default());
+    let now = Time(to_timestamp(now_ms() / 1000 * 1000).unwrap_or_default());
     let condition = CertificateSigningRequestCondition {
         type_: verdict.to_owned(),
         status: "True".to_owned(),
@@ -270,8 +270,4 @@ async fn write_verdict(
         }
         Err(other) => Err(other),
     }
-}
-
-fn seconds_now() -> i64 {
-    i64::try_from(now_ms() / 1000).unwrap_or_default()
 }

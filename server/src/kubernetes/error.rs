@@ -9,7 +9,7 @@ use super::{
     body_limit::TooLong,
     route::{ConnectError, Evidence},
 };
-use crate::store::ProposeError;
+use crate::store::{ProposeError, Stopped};
 
 /// An error from a Kubernetes API request, or from the leader's connection to a cluster's API.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -56,6 +56,11 @@ impl LinkError {
     /// a record.
     pub(super) fn down(condition: LinkCondition, message: impl AsRef<str>) -> Self {
         Self::Down { condition, message: limits::clip(message.as_ref()), wait: None }
+    }
+
+    /// Creates an error with the condition [`LinkCondition::Failing`].
+    pub(super) fn failing(message: impl AsRef<str>) -> Self {
+        Self::down(LinkCondition::Failing, message)
     }
 
     /// Checks whether the API server denied the request (403).
@@ -106,6 +111,20 @@ impl From<ProposeError> for LinkError {
     }
 }
 
+impl From<Stopped> for LinkError {
+    fn from(stopped: Stopped) -> Self {
+        Self::Undecided(stopped.to_string())
+    }
+}
+
+/// Converts [`LinkError::Absent`] to `None`.
+pub(super) fn optional<T>(result: Result<T, LinkError>) -> Result<Option<T>, LinkError> {
+    match result {
+        Err(LinkError::Absent) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
 impl From<kube::Error> for LinkError {
     fn from(err: kube::Error) -> Self {
         match &err {
@@ -115,9 +134,9 @@ impl From<kube::Error> for LinkError {
             kube::Error::ReadEvents(source) => from_connection_error(source),
             // Do not propagate the parse error: it may quote the response.
             kube::Error::SerdeError(_) | kube::Error::FromUtf8(_) | kube::Error::LinesCodecMaxLineLengthExceeded => {
-                Self::down(LinkCondition::Failing, "cannot parse the API server's response")
+                Self::failing("cannot parse the API server's response")
             }
-            other => Self::down(LinkCondition::Failing, other.to_string()),
+            other => Self::failing(other.to_string()),
         }
     }
 }
@@ -148,7 +167,7 @@ fn from_connection_error(err: &(dyn Error + 'static)) -> LinkError {
             return error.clone();
         }
         if let Some(too_long) = one.downcast_ref::<TooLong>() {
-            return LinkError::down(LinkCondition::Failing, too_long.to_string());
+            return LinkError::failing(too_long.to_string());
         }
         next = one.source();
     }

@@ -65,14 +65,10 @@ pub(crate) async fn refresh(server: &Server, id: &ClusterId) -> Result<(), Propo
     let (after, is_external) = server.store.read(|state| {
         (state.last_event, state.clusters.get(id).is_some_and(|cluster| cluster.spec.has_external_etcd()))
     });
-    let seen = match Box::pin(watcher.observer.observe()).await {
-        Observed::NoAccess if is_external => return Ok(()),
-        Observed::Report(report) if report.has_quorum => {
-            EtcdObserved::Members(report.members.into_iter().map(watched).collect())
-        }
-        failed => EtcdObserved::Nothing(failed.problem()),
-    };
-    watcher.record_observation(after, seen).await
+    match Box::pin(watcher.observer.observe()).await {
+        Observed::NoAccess if is_external => Ok(()),
+        observed => watcher.record_observation(after, observed).await,
+    }
 }
 
 struct Watcher<'a> {
@@ -94,19 +90,15 @@ impl Watcher<'_> {
     async fn act(&mut self, after: u64, observed: Observed) -> Result<(), ProposeError> {
         match observed {
             Observed::NoAccess => Ok(()),
-            Observed::Report(report) if report.has_quorum => {
+            Observed::Report(ref report) if report.has_quorum => {
                 self.failures = 0;
-                self.record_observation(
-                    after,
-                    EtcdObserved::Members(report.members.into_iter().map(watched).collect()),
-                )
-                .await?;
+                self.record_observation(after, observed).await?;
                 self.execute_removals().await
             }
             failed @ (Observed::Report(_) | Observed::Failed(_)) => {
                 self.failures = self.failures.saturating_add(1);
                 if self.failures >= FAILURE_THRESHOLD {
-                    self.record_observation(after, EtcdObserved::Nothing(failed.problem())).await?;
+                    self.record_observation(after, failed).await?;
                     self.abandon_stale_removals().await?;
                 }
                 Ok(())
@@ -114,7 +106,13 @@ impl Watcher<'_> {
         }
     }
 
-    async fn record_observation(&self, after: u64, seen: EtcdObserved) -> Result<(), ProposeError> {
+    async fn record_observation(&self, after: u64, observed: Observed) -> Result<(), ProposeError> {
+        let seen = match observed {
+            Observed::Report(report) if report.has_quorum => {
+                EtcdObserved::Members(report.members.into_iter().map(watched).collect())
+            }
+            failed => EtcdObserved::Nothing(failed.problem()),
+        };
         let command = ObserveEtcd { cluster: self.id.clone(), after, seen };
         if self.server.store.read(|state| command.changes_state(state)) {
             self.server.store.propose(command).await?;

@@ -11,7 +11,6 @@ use kube::{
     core::{ListMeta, ObjectMeta},
 };
 use muster_cluster::claim::{clip_to, word};
-use muster_state::record::LinkCondition;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -62,7 +61,7 @@ pub(crate) async fn raw(
         request = request.header("content-type", kind);
         bytes = body.to_vec();
     }
-    let request = request.body(bytes).map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))?;
+    let request = request.body(bytes).map_err(|err| LinkError::failing(err.to_string()))?;
     Ok(Zeroizing::new(with_timeout(&what, client.request_text(request)).await?))
 }
 
@@ -81,7 +80,7 @@ async fn exchange(
     within: Duration,
 ) -> Result<Response<Vec<u8>>, LinkError> {
     let request = Request::builder().method(&method).uri(path).header(header, media_type).body(body.into());
-    let request = request.map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))?;
+    let request = request.map_err(|err| LinkError::failing(err.to_string()))?;
     let exchange = async {
         let (head, body) = client.send(request).await?.into_parts();
         Ok(Response::from_parts(head, body.collect().await?.to_bytes().into()))
@@ -165,7 +164,7 @@ pub(crate) fn parse<T: DeserializeOwned>(mut object: Value) -> Result<T, LinkErr
     serde_json::from_value(object).map_err(|_| {
         let name = format!("{namespace}/{name}");
         let message = format!("the API server's object \"{}\" cannot be parsed", name.trim_start_matches('/'));
-        LinkError::down(LinkCondition::Failing, message)
+        LinkError::failing(message)
     })
 }
 
@@ -196,7 +195,7 @@ async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Val
         404 if answer.body["kind"] == "Status" => Ok(None),
         200 if answer.body.is_object() => Ok(Some(answer.body)),
         // A truncated response, or one from a proxy, must not be mistaken for an empty list.
-        200 | 404 => Err(LinkError::down(LinkCondition::Failing, format!("the response to {path} cannot be parsed"))),
+        200 | 404 => Err(LinkError::failing(format!("the response to {path} cannot be parsed"))),
         _ => Err(answer.into_error()),
     }
 }
@@ -223,7 +222,7 @@ pub(super) fn parse_list<T: DeserializeOwned>(mut list: Value) -> Result<(Vec<T>
     let objects = match objects {
         Value::Array(objects) => objects.into_iter().map(parse::<T>).collect::<Result<Vec<T>, LinkError>>()?,
         Value::Null => Vec::new(),
-        _ => return Err(LinkError::down(LinkCondition::Failing, "the API server's list cannot be parsed")),
+        _ => return Err(LinkError::failing("the API server's list cannot be parsed")),
     };
     Ok((objects, parse::<Option<ListMeta>>(metadata)?.unwrap_or_default()))
 }
@@ -245,7 +244,7 @@ pub(crate) async fn for_each<T: DeserializeOwned>(
             token => next = format!("&continue={}", percent_encode(token)),
         }
     }
-    Err(LinkError::down(LinkCondition::Failing, format!("the list at {path} has more than {PAGES_MAX} pages")))
+    Err(LinkError::failing(format!("the list at {path} has more than {PAGES_MAX} pages")))
 }
 
 /// Encodes `value` for use in a query string.
@@ -287,7 +286,7 @@ pub(crate) async fn node_rows(client: &Client) -> Result<Vec<NodeRow>, LinkError
     let column = |name| items(&table["columnDefinitions"]).iter().position(|column| column["name"] == name);
     let [Some(name), Some(status), Some(roles), Some(version)] = ["Name", "Status", "Roles", "Version"].map(column)
     else {
-        return Err(LinkError::down(LinkCondition::Failing, "the table of Nodes cannot be parsed"));
+        return Err(LinkError::failing("the table of Nodes cannot be parsed"));
     };
     let has = |cell: &Value, word| text(cell).split(',').any(|it| it == word);
     let row = |cells: &Value| NodeRow {

@@ -50,7 +50,7 @@ pub async fn survey(kubeconfig: &Kubeconfig) -> Result<Survey, String> {
     let client = connect(kubeconfig)?;
     let failed = |error: LinkError| format!("{}: {error}{}", kubeconfig.server, advice(&error));
     let version = with_timeout("version", client.apiserver_version()).await.map_err(failed)?.git_version;
-    let configuration = match configuration(&client).await {
+    let configuration = match entry(&client, CONFIG_MAP, KEY).await {
         Ok(text) => Lookup::Found(ClusterConfiguration::parse(&text).map_err(|err| err.to_string())?),
         Err(LinkError::Absent) => Lookup::Absent,
         Err(error) if error.is_forbidden() => Lookup::Hidden,
@@ -157,10 +157,6 @@ fn connect(kubeconfig: &Kubeconfig) -> Result<Client, String> {
     let api = Transport::new(None, &kubeconfig.ca, Some(credential));
     let api = api.and_then(|transport| transport.client(Destination::at(Target::from_endpoint(&server))));
     Ok(api.map_err(|error| error.to_string())?.client)
-}
-
-async fn configuration(client: &Client) -> Result<String, LinkError> {
-    entry(client, CONFIG_MAP, KEY).await
 }
 
 /// Returns one entry of a ConfigMap in `kube-system`.

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{
     access::{Identity, connect},
     cluster_change_filter,
-    error::LinkError,
+    error::{LinkError, optional},
     http_calls::object,
     rbac_install::put,
 };
@@ -40,8 +40,7 @@ pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
     };
     let mut failures = 0;
     loop {
-        let next = server.store.until(cluster_change_filter(id), due).await;
-        let (revision, cluster) = next.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?;
+        let (revision, cluster) = server.store.until(cluster_change_filter(id), due).await?;
         let problem = Box::pin(apply_manifests(server, &cluster)).await.err();
         failures = if problem.is_some() { failures + 1 } else { 0 };
         let applied = Applied::Manifests { revision, problem };
@@ -127,10 +126,7 @@ async fn apply_one(
             }
             sleep(DISCOVERY_INTERVAL).await;
         }
-        let listed = match object(client, &api).await {
-            Err(LinkError::Absent) => Value::Null,
-            listed => listed?,
-        };
+        let listed = optional(object(client, &api).await)?.unwrap_or_default();
         kinds.insert(api.clone(), listed);
     }
 }

@@ -28,7 +28,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     access::is_simulated,
-    error::LinkError,
+    error::{LinkError, optional},
     http_calls::with_timeout,
     watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
@@ -233,11 +233,8 @@ async fn restore_labels(api: &Api<Node>, store: &StateStore, cluster: &ClusterId
 /// a retry.
 async fn relabel_all(api: &Api<Node>, relabel: &Relabel, changed: &mut Vec<String>) -> Result<bool, LinkError> {
     for name in &relabel.nodes {
-        let node = match with_timeout("get Node", api.get(name.as_str())).await {
-            Err(LinkError::Absent) => continue,
-            found => serde_json::json!(found?),
-        };
-        let Some(change) = relabel.patch(&node) else { continue };
+        let Some(node) = optional(with_timeout("get Node", api.get(name.as_str())).await)? else { continue };
+        let Some(change) = relabel.patch(&serde_json::json!(node)) else { continue };
         if !patch(api, name.as_str(), change).await? {
             return Ok(false);
         }
@@ -277,11 +274,7 @@ pub(super) async fn check_name_taken(
 
 /// Gets the current status of the named Node, or `None` if it does not exist.
 pub(crate) async fn find(api: &Api<Node>, name: &NodeName) -> Result<Option<ApiNode>, LinkError> {
-    match with_timeout("get Node", api.get(name.as_str())).await {
-        Ok(node) => Ok(Some(read(&node))),
-        Err(LinkError::Absent) => Ok(None),
-        Err(other) => Err(other),
-    }
+    Ok(optional(with_timeout("get Node", api.get(name.as_str())).await)?.as_ref().map(read))
 }
 
 /// Records in the Raft log the observed Node statuses that differ from the stored ones. If `all` is

@@ -39,7 +39,7 @@ const OWNER: &str = "fieldManager=muster&force=true";
 /// Returns an error if the cluster's name is not valid in a group name.
 fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
     rbac::rights(&cluster.spec.name, cluster.workers_only.is_empty(), cluster.spec.csr_approval())
-        .map_err(|err| LinkError::down(LinkCondition::Failing, err.to_string()))
+        .map_err(|err| LinkError::failing(err.to_string()))
 }
 
 /// Checks whether the cluster's version supports the admission policies that restrict Muster's
@@ -80,7 +80,7 @@ fn contains(found: &Value, wanted: &Value) -> bool {
 /// Applies all of Muster's RBAC as an administrator, and deletes the kubeadm bindings that the
 /// cluster file excludes. Then waits until the client `link` has its new permissions.
 pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Connected) -> Result<(), LinkError> {
-    let failing = |message: String| LinkError::down(LinkCondition::Failing, format!("installing RBAC: {message}"));
+    let failing = |message: String| LinkError::failing(format!("installing RBAC: {message}"));
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
     let client = access.client(link.destination.clone())?.client;
     let mut objects = wanted(cluster)?;
@@ -162,7 +162,7 @@ fn with_hint(error: LinkError, cluster: &Cluster, binding: &Value) -> LinkError 
         },
         LinkError::Rejected(why) => {
             let message = format!("{object} already exists and binds another role ({why}): delete it");
-            LinkError::down(LinkCondition::Failing, message)
+            LinkError::failing(message)
         }
         other => other,
     }

@@ -132,7 +132,7 @@ pub(crate) struct ConnectError {
 }
 
 impl ConnectError {
-    fn unreachable(message: String) -> Self {
+    pub(super) fn unreachable(message: String) -> Self {
         Self { evidence: Evidence::None, message }
     }
 

@@ -4,11 +4,13 @@
 use http::Method;
 use kube::Client;
 use muster_kubeadm::token_secret::NAMESPACE;
-use muster_state::record::LinkCondition;
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-use super::{error::LinkError, http_calls::raw};
+use super::{
+    error::{LinkError, optional},
+    http_calls::raw,
+};
 
 #[derive(Deserialize)]
 struct CreatedObject {
@@ -28,17 +30,14 @@ pub(super) async fn put(client: &Client, name: &str, body: Zeroizing<Vec<u8>>) -
     };
     let created: Result<CreatedObject, _> = serde_json::from_str(&created?);
     // Do not propagate the parse error: it may quote the response.
-    created.map(|created| created.metadata.uid).map_err(|_| {
-        LinkError::down(LinkCondition::Failing, format!("cannot parse the API server's response for Secret {name}"))
-    })
+    created
+        .map(|created| created.metadata.uid)
+        .map_err(|_| LinkError::failing(format!("cannot parse the API server's response for Secret {name}")))
 }
 
 /// Deletes the named Secret. Succeeds if it does not exist.
 pub(super) async fn delete(client: &Client, name: &str) -> Result<(), LinkError> {
-    match call(client, Method::DELETE, &secret_path(name), Zeroizing::default()).await {
-        Ok(_) | Err(LinkError::Absent) => Ok(()),
-        Err(other) => Err(other),
-    }
+    optional(call(client, Method::DELETE, &secret_path(name), Zeroizing::default()).await).map(drop)
 }
 
 /// Returns the API path of the Secrets collection.

@@ -14,7 +14,7 @@ use muster_kubeadm::rbac::{KUBEADM_APPROVAL_BINDINGS, renewals_binding};
 use muster_state::{
     ClusterId,
     command::{RecordDriftCheck, RecordInspection, RecordSettings},
-    record::{Cluster, LinkCondition},
+    record::Cluster,
 };
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -23,7 +23,7 @@ use zeroize::Zeroizing;
 use super::{
     access::{Identity, connect},
     cluster_change_filter, cluster_info,
-    error::LinkError,
+    error::{LinkError, optional},
     http_calls::{find, get, or_empty, parse, raw, since_epoch},
     manifests,
 };
@@ -64,7 +64,7 @@ pub(super) async fn run(client: &Client, server: &Server, id: &ClusterId) -> Res
                 next_check = Instant::now() + INTERVAL;
                 check_approvals(client, store, id).await?;
             }
-            changed = watch.changed() => changed.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?,
+            changed = watch.changed() => changed?,
         }
     }
 }
@@ -135,10 +135,7 @@ pub(super) async fn delete_bindings(
 
 /// Deletes an object, and returns a description of the deletion for an event.
 async fn delete(client: &Client, path: &str, kind: &str, found: &ObjectMeta) -> Result<String, LinkError> {
-    match raw(client, Method::DELETE, path, None).await {
-        Ok(_) | Err(LinkError::Absent) => {}
-        Err(other) => return Err(other),
-    }
+    optional(raw(client, Method::DELETE, path, None).await)?;
     let name = path.rsplit('/').next().unwrap_or_default();
     let created = found.creation_timestamp.as_ref().map(|at| at.0.to_string()).unwrap_or_default();
     Ok(format!("deleted {kind} {name} (back since {created})"))
@@ -152,7 +149,7 @@ async fn disable_addon(
     upgraded: bool,
     corrected: &mut Vec<String>,
 ) -> Result<(), LinkError> {
-    let unreadable = || LinkError::down(LinkCondition::Failing, "ConfigMap kubeadm-config cannot be parsed");
+    let unreadable = || LinkError::failing("ConfigMap kubeadm-config cannot be parsed");
     // The untyped object is written back, so that fields from a later Kubernetes version are kept.
     let Some(mut map) = find(client, KUBEADM_CONFIG).await? else { return Ok(()) };
     let stored = Box::new(parse::<ConfigMap>(map.clone())?);

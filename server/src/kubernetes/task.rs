@@ -81,10 +81,7 @@ async fn run_term(server: Server, is_stale: bool) {
             running.entry(id.clone()).or_insert_with(|| tasks.spawn(run_cluster(server.clone(), id, is_stale)));
         }
         while tasks.try_join_next().is_some() {}
-        tokio::select! {
-            () = tokio::time::sleep(POLL_INTERVAL) => {}
-            changed = watch.changed() => if changed.is_err() { return },
-        }
+        let Ok(()) = watch.changed_or_elapsed(POLL_INTERVAL).await else { return };
     }
 }
 

@@ -16,10 +16,7 @@ use muster_state::{
 };
 use zeroize::Zeroizing;
 
-use super::{
-    error::LinkError,
-    tokens::{call, token_secret_path},
-};
+use super::{error::LinkError, secrets::call, tokens::token_secret_path};
 use crate::context::Server;
 
 /// The interval between checks for bootstrap token drift.
@@ -91,7 +88,7 @@ async fn check_token(
     let has_ended = state == BootstrapTokenState::Deleted;
     let path = if has_ended { token_secret_path(id) } else { format!("{}?dryRun=All", token_secret_path(id)) };
     match call(client, Method::DELETE, &path, Zeroizing::default()).await {
-        Ok(()) => Ok(has_ended.then_some(TokenDifference::LeftOver)),
+        Ok(_) => Ok(has_ended.then_some(TokenDifference::LeftOver)),
         Err(LinkError::Absent) => Ok((!has_ended).then_some(TokenDifference::Missing)),
         // The Secret does not belong to Muster, so it is not deleted.
         Err(LinkError::Rejected(_)) => Ok((!has_ended).then_some(TokenDifference::Foreign)),

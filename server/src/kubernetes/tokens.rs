@@ -14,11 +14,16 @@ use muster_state::{
     ClusterId, NodeId, State, TokenId,
     command::{AdvanceTokens, CompareTokens, TokenStep},
     limits,
-    record::{BootstrapToken, BootstrapTokenState, LinkCondition, Node, TokenDifference},
+    record::{BootstrapToken, BootstrapTokenState, Node, TokenDifference},
 };
 use zeroize::Zeroizing;
 
-use super::{error::LinkError, nodes, secrets, signatures::Unsigned};
+use super::{
+    error::LinkError,
+    nodes,
+    secrets::{self, call},
+    signatures::Unsigned,
+};
 use crate::join::token_secret;
 use crate::{context::Server, join::token_secret::TokenObject};
 
@@ -48,10 +53,7 @@ pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &Cluster
         if created + deleted + renewed + signed.len() > 0 {
             continue;
         }
-        tokio::select! {
-            () = tokio::time::sleep(unsigned.pause().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL)) => {}
-            changed = watch.changed() => if changed.is_err() { return Err(LinkError::Undecided("the server is shutting down".into())) },
-        }
+        watch.changed_or_elapsed(unsigned.pause().unwrap_or(POLL_INTERVAL).min(POLL_INTERVAL)).await?;
     }
 }
 
@@ -164,7 +166,7 @@ async fn renew(client: &Client, server: &Server, cluster: &ClusterId) -> Result<
         let difference = match call(client, Method::PUT, &token_secret_path(&id), object.secret.to_body()).await {
             Err(LinkError::Absent) => TokenDifference::Missing,
             Err(LinkError::Rejected(_)) => TokenDifference::Foreign,
-            outcome => return outcome.map(|()| Some(id)),
+            outcome => return outcome.map(|_| Some(id)),
         };
         record_drift(server, cluster, &id, difference).await.map(|()| None)
     };
@@ -186,7 +188,7 @@ fn object(
         Some((token.clone(), state.clusters.get(cluster)?.spec.clone()))
     });
     let object = record.map(|(record, spec)| token_secret::render(server, &spec, &record)).transpose();
-    object.map_err(|err| LinkError::down(LinkCondition::Failing, format!("bootstrap token {id}: {err:#}")))
+    object.map_err(|err| LinkError::failing(format!("bootstrap token {id}: {err:#}")))
 }
 
 /// Creates a bootstrap token's Secret, or replaces it if it exists. If the API server rejects the
@@ -195,9 +197,9 @@ async fn put(client: &Client, id: &TokenId, body: Zeroizing<Vec<u8>>) -> Result<
     match call(client, Method::POST, &secrets::collection_path(), body.clone()).await {
         Err(LinkError::Conflict) => match call(client, Method::PUT, &token_secret_path(id), body).await {
             Err(LinkError::Rejected(_)) => Err(LinkError::Conflict),
-            other => other,
+            other => other.map(drop),
         },
-        other => other,
+        other => other.map(drop),
     }
 }
 
@@ -210,7 +212,7 @@ async fn delete(client: &Client, server: &Server, cluster: &ClusterId) -> Result
     let delete = |id: TokenId| async move {
         match call(client, Method::DELETE, &token_secret_path(&id), Zeroizing::default()).await {
             // The Secret is already deleted, or does not belong to Muster.
-            Ok(()) | Err(LinkError::Absent | LinkError::Rejected(_)) => Ok(Some(id)),
+            Ok(_) | Err(LinkError::Absent | LinkError::Rejected(_)) => Ok(Some(id)),
             Err(error) => Err(error),
         }
     };
@@ -238,14 +240,4 @@ async fn concurrently<I, T, F: Future<Output = Result<Option<T>, LinkError>>>(
 /// Returns the API path of a token's Secret.
 pub(super) fn token_secret_path(id: &TokenId) -> String {
     secrets::secret_path(&object_name(id.as_str()))
-}
-
-/// Sends a request and discards the response, which contains the token.
-pub(super) async fn call(
-    client: &Client,
-    method: Method,
-    path: &str,
-    body: Zeroizing<Vec<u8>>,
-) -> Result<(), LinkError> {
-    secrets::call(client, method, path, body).await.map(drop)
 }

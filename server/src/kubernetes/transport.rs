@@ -23,7 +23,6 @@ use kube::{
     Client,
     client::{Body, middleware::BaseUriLayer},
 };
-use muster_state::record::LinkCondition;
 use muster_trust::TlsIdentity;
 use parking_lot::Mutex;
 use rustls::{
@@ -123,7 +122,7 @@ impl Transport {
 }
 
 fn unusable(what: &str) -> LinkError {
-    LinkError::down(LinkCondition::Failing, format!("{what} is invalid"))
+    LinkError::failing(format!("{what} is invalid"))
 }
 
 /// Builds the `Authorization` header for a bearer token. It is sent only to a server that TLS has

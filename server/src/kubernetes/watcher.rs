@@ -19,7 +19,6 @@ use kube::{
     client::Body,
     runtime::watcher::{self, Config, Error},
 };
-use muster_state::record::LinkCondition;
 use serde::de::DeserializeOwned;
 use tokio::{sync::Mutex, time::timeout};
 use tower::service_fn;
@@ -89,7 +88,7 @@ where
                 }
                 Some(Err(Error::WatchError(status))) => kube::Error::Api(status).into(),
                 Some(Err(Error::NoResourceVersion)) | None => {
-                    LinkError::down(LinkCondition::Failing, "the API server's response has no resourceVersion")
+                    LinkError::failing("the API server's response has no resourceVersion")
                 }
             };
             self.is_watching.store(false, Ordering::Relaxed);
@@ -118,7 +117,7 @@ pub(super) fn too_many_objects(path: &str) -> LinkError {
     let mib = LISTED_BYTES_MAX / (1024 * 1024);
     let message =
         format!("{path} has more than {LISTED_MAX} objects, or more than {mib} MiB, which exceeds Muster's limit");
-    LinkError::down(LinkCondition::Failing, message)
+    LinkError::failing(message)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

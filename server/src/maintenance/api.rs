@@ -15,33 +15,29 @@ use muster_state::{
 use tonic::{Request, Response, Status};
 
 use super::{kubernetes::plan::inspect_and_plan, rollout_plan};
-use crate::api::admin::{
-    RpcResult,
-    call::{read_mutation, read_request},
-    resolve,
-    stream::{self, ResponseStream},
+use crate::api::{
+    admin::{
+        RpcResult,
+        call::{read_mutation, read_request},
+        resolve,
+        stream::{self, ResponseStream},
+    },
+    status::refusal_status,
 };
-use crate::{
-    api::status::{operation_status, propose_status},
-    context::{OperationError, Server},
-};
+use crate::context::{OperationError, Server};
 use crate::{clusters, operations};
 
 pub(crate) fn plan(server: &Server, request: Request<UpgradeClusterRequest>) -> RpcResult<ResponseStream<RolloutPlan>> {
-    server.keys().map_err(|error| operation_status(error.into()))?;
+    server.keys()?;
     let (upgrade_command, own) = (parse(server, read_request(request)?)?, server.clone());
     server
         .store
         .read(|state| state.check_version(&upgrade_command.clone().into()))
-        .map_err(|it| propose_status(it.into()))?;
+        .map_err(|it| refusal_status(&it))?;
     Ok(stream::start(&server.stopping, move |reader| async move {
-        match own.store.read(|state| state.cluster(&upgrade_command.cluster).cloned().map(Box::new)) {
-            Ok(cluster) => {
-                let plan = Box::pin(inspect_and_plan(&own, cluster, &upgrade_command, &[])).await;
-                reader.send(render(plan, &upgrade_command)).await
-            }
-            Err(refusal) => Err(reader.fail(propose_status(refusal.into())).await),
-        }
+        let cluster = Box::new(own.cluster(&upgrade_command.cluster)?);
+        let plan = Box::pin(inspect_and_plan(&own, cluster, &upgrade_command, &[])).await;
+        reader.send(render(plan, &upgrade_command)).await
     }))
 }
 
@@ -53,10 +49,10 @@ pub(crate) async fn upgrade(server: &Server, request: Request<UpgradeClusterRequ
     if plan.unchanged && !runs {
         return Ok(operations::api::response(server, &request));
     } else if !plan.blockers.is_empty() {
-        return Err(operation_status(OperationError::FailedPrecondition(plan.blockers.join("; "))));
+        return Err(OperationError::FailedPrecondition(plan.blockers.join("; ")).into());
     }
     let command = StartRollout { from: plan.from, ..upgrade_command };
-    server.store.propose_for(request.clone(), command).await.map_err(propose_status)?;
+    server.store.propose_for(request.clone(), command).await?;
     Ok(operations::api::response(server, &request))
 }
 
@@ -67,47 +63,32 @@ pub(crate) async fn control(
     action: MaintenanceAction,
 ) -> RpcResult<Cluster> {
     let (request, body) = read_mutation(server, request)?;
-    let id = cluster(server, &body.cluster)?;
-    server
-        .store
-        .propose_for(request, ControlMaintenance { cluster: id.clone(), action })
-        .await
-        .map_err(propose_status)?;
+    let id = resolve::existing_cluster_id(server, &body.cluster)?;
+    server.store.propose_for(request, ControlMaintenance { cluster: id.clone(), action }).await?;
     cluster_response(server, &id)
 }
 
 pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest>) -> RpcResult<OperationList> {
     let (request, body) = read_mutation(server, request)?;
-    let action: NodeAction = body.action().as_str_name().parse().map_err(|_| unknown_action())?;
+    let unknown = |_| OperationError::invalid("action", "is not known to this server");
+    let action: NodeAction = body.action().as_str_name().parse().map_err(unknown)?;
     let find = |text: &String| server.store.read(|state| resolve::node_id(state, "nodes", text));
-    let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>().map_err(operation_status)?;
-    let drain = super::wire::parse_drain_options(body.drain).map_err(operation_status)?;
+    let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>()?;
+    let drain = super::wire::parse_drain_options(body.drain)?;
     let command = MaintainNodes { nodes, action, drain, now: body.now };
-    server.store.propose_for(request.clone(), command).await.map_err(propose_status)?;
+    server.store.propose_for(request.clone(), command).await?;
     Ok(operations::api::response(server, &request))
-}
-
-fn unknown_action() -> Status {
-    operation_status(OperationError::invalid("action", "is not known to this server"))
-}
-
-/// Resolves `name` to the ID of an existing cluster.
-pub(crate) fn cluster(server: &Server, name: &str) -> Result<ClusterId, Status> {
-    server
-        .store
-        .read(|state| resolve::cluster(state, "cluster", name).map(|it| it.id.clone()))
-        .map_err(operation_status)
 }
 
 fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<StartRollout, Status> {
     if body.releases.is_empty() {
-        return Err(operation_status(OperationError::invalid("releases", "must list at least one version")));
+        return Err(OperationError::invalid("releases", "must list at least one version").into());
     }
     Ok(StartRollout {
-        cluster: cluster(server, &body.cluster)?,
+        cluster: resolve::existing_cluster_id(server, &body.cluster)?,
         from: String::new(),
         releases: parse_releases(body.releases),
-        options: parse_options(body.options).map_err(operation_status)?,
+        options: parse_options(body.options)?,
     })
 }
 
@@ -128,7 +109,7 @@ fn build_plan(server: &Server, upgrade_command: &StartRollout) -> Result<rollout
     let plan = |state: &State| {
         state.cluster(&upgrade_command.cluster).map(|it| rollout_plan::plan(state, it, upgrade_command, now_ms))
     };
-    server.store.read(plan).map_err(|refusal| propose_status(refusal.into()))
+    server.store.read(plan).map_err(|refusal| refusal_status(&refusal))
 }
 
 pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRollout) -> RolloutPlan {
@@ -148,5 +129,5 @@ pub(crate) fn render(plan: rollout_plan::RolloutPlan, upgrade_command: &StartRol
 }
 
 pub(crate) fn cluster_response(server: &Server, id: &ClusterId) -> RpcResult<Cluster> {
-    clusters::wire::read(&server.store, id).map(Response::new).map_err(|refusal| propose_status(refusal.into()))
+    clusters::wire::read(&server.store, id).map(Response::new).map_err(|refusal| refusal_status(&refusal))
 }

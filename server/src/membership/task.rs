@@ -50,10 +50,7 @@ async fn reconcile(server: Server, promote_after: Duration) {
         }
         let steps = server.store.read(|state| plan(View { state, status, caught_up, certified: &certified, has_keys }));
         let pause = if execute_steps(&server, steps, &mut last_error).await { TICK } else { FAILURE_BACKOFF };
-        tokio::select! {
-            () = tokio::time::sleep(pause) => {}
-            changed = watch.changed() => if changed.is_err() { return },
-        }
+        let Ok(()) = watch.changed_or_elapsed(pause).await else { return };
     }
 }
 

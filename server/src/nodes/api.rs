@@ -23,10 +23,7 @@ use crate::api::admin::{
     page::page,
     resolve::{self, NodeSelector},
 };
-use crate::{
-    api::status::{operation_status, propose_status},
-    context::{OperationError, Server},
-};
+use crate::context::{OperationError, Server};
 
 /// An action that a user takes on a single node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,40 +39,30 @@ pub(crate) enum NodeOperation {
 pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decision: NodeOperation) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
-    let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let id = server.store.read(|state| resolve::node_id(state, "node", &node))?;
     let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Forget);
     let before = may_go.then(|| Filter::everything().view(server, &id)).flatten();
     let (node, store) = (id.clone(), &server.store);
+    let needs_administrator = |why: &str| Err(Refusal::NeedsAdministrator(why.into()).into());
     let decided = match decision {
         NodeOperation::Deny => store.propose_for(request, DenyNode { node, reason }).await,
         NodeOperation::Retry if workers_only && may_stop_control_plane(server, &id).await => {
-            Err(Refusal::NeedsAdministrator(
-                "a retry would repeat the upgrade or reboot of a control \
-                plane"
-                    .into(),
-            )
-            .into())
+            needs_administrator("a retry would repeat the upgrade or reboot of a control plane")
         }
         NodeOperation::Retry => store.propose_for(request, RetryNode { node, automatic: false }).await,
         NodeOperation::Forget => store.propose_for(request, RemoveNode { node, reason, force }).await,
         NodeOperation::Adopt => store.propose_for(request, muster_state::command::AdoptNode { node }).await,
         NodeOperation::Lock if workers_only && !is_confirmed_worker(server, &id).await => {
-            Err(Refusal::NeedsAdministrator("a locked control plane cannot take etcd snapshots or serve joins".into())
-                .into())
+            needs_administrator("a locked control plane cannot take etcd snapshots or serve joins")
         }
         NodeOperation::Lock => store.propose_for(request, LockNode { node, reason }).await,
         // The node may be locked because its key was copied.
         NodeOperation::Unlock if workers_only && !is_confirmed_worker(server, &id).await => {
-            Err(Refusal::NeedsAdministrator(
-                "unlocking a control plane gives it access to its cluster's \
-                secrets"
-                    .into(),
-            )
-            .into())
+            needs_administrator("unlocking a control plane gives it access to its cluster's secrets")
         }
         NodeOperation::Unlock => store.propose_for(request, UnlockNode { node }).await,
     };
-    decided.map_err(propose_status)?;
+    decided?;
     Ok(Response::new(render_node(server, &id, before, workers_only)))
 }
 
@@ -95,9 +82,9 @@ async fn is_confirmed_worker(server: &Server, id: &NodeId) -> bool {
 
 pub(crate) async fn wipe_disk(server: &Server, request: Request<WipeDiskRequest>) -> RpcResult<Node> {
     let (request, WipeDiskRequest { node, disk, facts_revision, .. }) = read_mutation(server, request)?;
-    let id = server.store.read(|state| resolve::node_id(state, "node", &node)).map_err(operation_status)?;
+    let id = server.store.read(|state| resolve::node_id(state, "node", &node))?;
     let command = WipeDisk { node: id.clone(), disk: Some(disk).filter(|disk| !disk.is_empty()), facts_revision };
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await?;
     Ok(Response::new(render_node(server, &id, None, false)))
 }
 
@@ -107,7 +94,7 @@ pub(crate) async fn remove_pending_nodes(
 ) -> RpcResult<RemovePendingNodesResponse> {
     let (request, body) = read_mutation(server, request)?;
     let command = RemovePendingNodes { nodes: body.nodes.into_iter().map(NodeId::from).collect() };
-    let removed = server.store.propose_for(request, command).await.map_err(propose_status)?;
+    let removed = server.store.propose_for(request, command).await?;
     Ok(Response::new(RemovePendingNodesResponse { removed }))
 }
 
@@ -124,8 +111,7 @@ pub(crate) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcRe
     let (workers_only, scope) = (workers_only(server, &request), scope(server, &request)?);
     let list_request = read_request(request)?;
     let (size, token) = (list_request.page_size, list_request.page_token.clone());
-    let filter =
-        server.store.read(|state| Filter::of(state, scope, list_request, workers_only)).map_err(operation_status)?;
+    let filter = server.store.read(|state| Filter::of(state, scope, list_request, workers_only))?;
     let (items, next_page_token) =
         page(filter.ids(server), (size, &token), NodeId::to_string, |id| filter.view(server, id));
     Ok(Response::new(NodeList { items, next_page_token }))
@@ -165,10 +151,9 @@ impl Filter {
         let resolve_pool = |(cluster, pool): (&str, &str)| {
             resolve::cluster(state, "suggest_name_for", cluster).map(|cluster| (cluster.id.clone(), pool.to_owned()))
         };
-        let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
             selector: NodeSelector::parse(state, &scope, "node", &node)?,
-            cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
+            cluster: resolve::optional_cluster_id(state, &cluster)?,
             phase: Phase::try_from(phase).map_err(|err| OperationError::invalid("phase", err))?,
             pool,
             suggest_name_for: suggest_name_for.split_once('/').map(resolve_pool).transpose()?,

@@ -15,7 +15,7 @@ use muster_cli::{
 use muster_state::{CommandEnvelope, Stamp, State, command::RemoveServer, record::ServerRecord};
 
 use super::stopped_server::Survivor;
-use crate::clock::now_ms;
+use crate::clock::{date, now_ms};
 
 /// Prints what would be lost, and removes the other servers if `--yes` was given.
 ///
@@ -56,8 +56,7 @@ fn others(state: &State, id: u64) -> Vec<ServerRecord> {
 }
 
 fn describe(state: &State, id: u64, last: u64, others: &[ServerRecord]) -> String {
-    let written = i64::try_from(state.now_ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
-    let written = written.map(|at| format!("{at:.0}")).unwrap_or_default();
+    let written = date(state.now_ms);
     let minutes = now_ms().saturating_sub(state.now_ms) / 60_000;
     let mut text =
         format!("The log of server {id} ends with entry {last}, written at {written}, {minutes} minutes ago.\n");

@@ -22,7 +22,7 @@ use crate::{
             resolve,
             stream::{self, ResponseStream},
         },
-        status::{operation_status, propose_status, read_status},
+        status::read_status,
     },
     context::{OperationError, Server},
 };
@@ -38,7 +38,7 @@ pub(crate) fn list(server: &Server, request: Request<ListOperationsRequest>) -> 
     let (scope, body, now_ms) = (scope(server, &request)?, read_request(request)?, server.store.now_ms());
     server.store.read(|state| {
         let only = (!body.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &body.cluster));
-        let only = only.transpose().map_err(operation_status)?;
+        let only = only.transpose()?;
         let clusters = state.operations.iter().filter(|(id, _)| only.is_none_or(|only| only.id == **id));
         let mut all: Vec<&record::Operation> =
             clusters.filter(|(id, _)| scope.includes(Some(id))).flat_map(|(_, all)| all).collect();
@@ -64,10 +64,7 @@ pub(crate) async fn watch(
         let (mut changes, mut sent) = (own.store.watch(|_| true), (Operation::default(), Instant::now()));
         loop {
             let started = Instant::now();
-            let now = match view(&own, number) {
-                Ok(now) => now,
-                Err(status) => return Err(reader.fail(status).await),
-            };
+            let now = view(&own, number)?;
             let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN);
             if now != sent.0 || sent.1.elapsed() >= HEARTBEAT {
                 reader.send_or_cut_off(now.clone()).await?;
@@ -86,7 +83,7 @@ pub(crate) async fn watch(
 pub(crate) async fn cancel(server: &Server, request: Request<OperationRequest>) -> RpcResult<Operation> {
     let (request, body) = read_mutation(server, request)?;
     let operation = find(server, request.scope.clone(), &body.operation).await?;
-    server.store.propose_for(request, CancelOperation { operation }).await.map_err(propose_status)?;
+    server.store.propose_for(request, CancelOperation { operation }).await?;
     view(server, operation).map(Response::new)
 }
 
@@ -94,7 +91,7 @@ pub(crate) async fn retry(server: &Server, request: Request<OperationRequest>) -
     let by_administrator = !workers_only(server, &request);
     let (request, body) = read_mutation(server, request)?;
     let operation = find(server, request.scope.clone(), &body.operation).await?;
-    server.store.propose_for(request, RetryOperation { operation, by_administrator }).await.map_err(propose_status)?;
+    server.store.propose_for(request, RetryOperation { operation, by_administrator }).await?;
     view(server, operation).map(Response::new)
 }
 
@@ -127,5 +124,5 @@ fn view(server: &Server, number: u64) -> Result<Operation, Status> {
 }
 
 fn not_found(id: &str) -> Status {
-    operation_status(OperationError::NotFound(format!("there is no operation {id:?}; see `muster operation list`")))
+    OperationError::NotFound(format!("there is no operation {id:?}; see `muster operation list`")).into()
 }

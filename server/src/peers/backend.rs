@@ -69,9 +69,6 @@ pub enum SignError {
     /// changed since the request was made.
     #[error("the requested secret or data is no longer available")]
     Moved,
-    /// An internal error on the voter. Its log has the details.
-    #[error("internal error on the voter; see its log for details")]
-    Failed,
 }
 
 /// The operations that the peer service delegates to the rest of this server. In each method,

@@ -123,8 +123,8 @@ impl Client {
         *self.inner.credentials.write() = Some(Arc::new(credentials));
     }
 
-    fn credentials(&self) -> Option<Arc<Credentials>> {
-        self.inner.credentials.read().clone()
+    fn credentials(&self) -> Result<Arc<Credentials>, String> {
+        self.inner.credentials.read().clone().ok_or_else(|| "this server has no certificate yet".to_owned())
     }
 
     /// Fetches the certificate that a server presents now. Existing connections may have seen an
@@ -134,9 +134,7 @@ impl Client {
     /// Returns [`TransportError::Unreachable`] if the connection fails or another server responds
     /// at that address.
     pub async fn certificate(&self, to: ServerId, peer: &Peer) -> Result<muster_trust::Peer, TransportError> {
-        let known = self.credentials().map(|credentials| credentials.servers.get());
-        let known =
-            known.ok_or_else(|| TransportError::Unreachable("this server has no certificate yet".to_owned()))?;
+        let known = self.credentials().map_err(TransportError::Unreachable)?.servers.get();
         self.certificate_under(to, peer, known).await
     }
 
@@ -152,8 +150,7 @@ impl Client {
         verifier: ServerVerifier,
     ) -> Result<muster_trust::Peer, TransportError> {
         let unreachable = |why| TransportError::Unreachable(why);
-        let credentials =
-            self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
+        let credentials = self.credentials().map_err(unreachable)?;
         let peer = self.inner.addresses.resolve(to, peer);
         dial::fetch_certificate(&Target { id: to, peer, credentials }, verifier).await.map_err(unreachable)
     }
@@ -166,8 +163,7 @@ impl Client {
     /// tunnel.
     pub async fn claim_tunnel(&self, to: ServerId, peer: &Peer, node: &NodeId) -> Result<Tunnel, TransportError> {
         let unreachable = TransportError::Unreachable;
-        let credentials =
-            self.credentials().ok_or_else(|| unreachable("this server has no certificate yet".to_owned()))?;
+        let credentials = self.credentials().map_err(unreachable)?;
         let envelope = Envelope { fleet: credentials.fleet.clone(), from: credentials.id, to, ..Envelope::default() };
         let encoded = TunnelRequest { envelope: Some(envelope), node: node.to_string() }.encode_to_vec();
         let target = Target { id: to, peer: self.inner.addresses.resolve(to, peer), credentials };
@@ -230,7 +226,7 @@ impl Client {
         if matches!(peer_request, PeerRequest::Raft(_)) && !self.inner.access.allows(to) {
             return Err(unreachable("the peer has not yet answered this server's start announcement"));
         }
-        let credentials = self.credentials().ok_or_else(|| unreachable("this server has no certificate yet"))?;
+        let credentials = self.credentials().map_err(TransportError::Unreachable)?;
         if credentials.id == to && !matches!(peer_request, PeerRequest::ConfirmStart(..)) {
             return Err(TransportError::Refused("a server cannot send requests to itself".to_owned()));
         }

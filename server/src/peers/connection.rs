@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_proto::internal::raft::v1::{InvokeRequest, InvokeResponse, peer_service_client::PeerServiceClient};
+use muster_proto::internal::raft::v1::peer_service_client::PeerServiceClient;
 use muster_trust::Fingerprint;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -47,7 +47,7 @@ enum State {
 pub(super) struct Established {
     channel: Channel,
     /// The idle streams on this connection, available for reuse.
-    pub(super) streams: StreamPool<InvokeRequest, InvokeResponse>,
+    pub(super) streams: StreamPool,
     pub(super) since: Instant,
     /// When to dial a replacement connection.
     replace_at: Instant,

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use futures_util::stream::{self, Stream};
+use muster_proto::internal::raft::v1::{InvokeRequest, InvokeResponse};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -19,16 +20,11 @@ pub(super) type ResponseStream<A> = Pin<Box<dyn Stream<Item = Result<A, Status>>
 
 /// Responds to each message of a stream in order. The stream ends at the first error, or when
 /// `stop` is cancelled.
-pub(super) fn serve_stream<Q, A, F>(
-    request: Request<Streaming<Q>>,
+pub(super) fn serve_stream<F: Future<Output = Result<InvokeResponse, Status>> + Send>(
+    request: Request<Streaming<InvokeRequest>>,
     stop: CancellationToken,
-    answer: impl Fn(Option<Caller>, Q) -> F + Send + 'static,
-) -> Response<ResponseStream<A>>
-where
-    Q: Send + 'static,
-    A: Send + 'static,
-    F: Future<Output = Result<A, Status>> + Send,
-{
+    answer: impl Fn(Option<Caller>, InvokeRequest) -> F + Send + 'static,
+) -> Response<ResponseStream<InvokeResponse>> {
     let caller = request.extensions().get::<Caller>().cloned();
     let state = Some((request.into_inner(), answer));
     let answers = stream::unfold(state, move |state| {
@@ -53,24 +49,25 @@ where
 
 /// A pool of open, idle streams to one server. Clones share the pool.
 /// Locked only for a push or a pop.
-pub(super) struct StreamPool<Q, A>(Arc<Mutex<Vec<Exchange<Q, A>>>>);
+#[derive(Clone, Default)]
+pub(super) struct StreamPool(Arc<Mutex<Vec<Exchange>>>);
 
 /// An open request-response stream to a server.
-struct Exchange<Q, A> {
-    messages: mpsc::Sender<Q>,
-    answers: Streaming<A>,
+struct Exchange {
+    messages: mpsc::Sender<InvokeRequest>,
+    answers: Streaming<InvokeResponse>,
 }
 
-impl<Q, A> StreamPool<Q, A> {
+impl StreamPool {
     /// Sends a message and waits for its response, on an idle stream or on a new one from `open`.
     /// Dropping the future also drops that stream.
     pub(super) async fn send<Opened>(
         &self,
-        message: Q,
-        open: impl FnOnce(ReceiverStream<Q>) -> Opened,
-    ) -> Result<Response<A>, Status>
+        message: InvokeRequest,
+        open: impl FnOnce(ReceiverStream<InvokeRequest>) -> Opened,
+    ) -> Result<Response<InvokeResponse>, Status>
     where
-        Opened: Future<Output = Result<Response<Streaming<A>>, Status>>,
+        Opened: Future<Output = Result<Response<Streaming<InvokeResponse>>, Status>>,
     {
         let idle = self.0.lock().pop();
         let mut exchange = match idle {
@@ -89,17 +86,5 @@ impl<Q, A> StreamPool<Q, A> {
         let answer = answer.ok_or_else(|| Status::unavailable("the peer closed the gRPC stream without answering"))?;
         self.0.lock().push(exchange);
         Ok(Response::new(answer))
-    }
-}
-
-impl<Q, A> Default for StreamPool<Q, A> {
-    fn default() -> Self {
-        Self(Arc::default())
-    }
-}
-
-impl<Q, A> Clone for StreamPool<Q, A> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
     }
 }

@@ -16,7 +16,6 @@ use crate::api::admin::{
     stream::{self, ResponseStream},
 };
 use crate::{
-    api::status::operation_status,
     clusters::wire::parse_node_name,
     context::{OperationError, Server},
     etcd_backup,
@@ -30,10 +29,7 @@ pub(crate) fn restore(
 ) -> RpcResult<ResponseStream<RestorePlan>> {
     let ((request, body), own) = (read_mutation(server, request)?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
-        match Box::pin(run(&own, request, body)).await {
-            Ok(plan) => reader.send(plan).await,
-            Err(error) => Err(reader.fail(operation_status(error)).await),
-        }
+        reader.send(Box::pin(run(&own, request, body)).await?).await
     }))
 }
 

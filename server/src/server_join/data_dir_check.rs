@@ -14,6 +14,7 @@ use muster_trust::Pin;
 use rustls_pki_types::CertificateDer;
 
 use crate::{
+    clock::date,
     config::Config,
     identity::{
         Identity, Membership,
@@ -129,11 +130,9 @@ impl LogSummary {
     }
 
     fn from_state(state: &State, id: u64) -> Self {
-        let created = state.fleet.as_ref().and_then(|fleet| i64::try_from(fleet.created_ms).ok());
-        let created = created.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
         Self {
             id,
-            created: created.map(|at| format!("{at:.0}")).unwrap_or_default(),
+            created: state.fleet.as_ref().map(|fleet| date(fleet.created_ms)).unwrap_or_default(),
             clusters: state.clusters.len(),
             machines: state.nodes.len(),
             other_servers: state.servers.keys().filter(|other| **other != id).count(),

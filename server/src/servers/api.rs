@@ -19,19 +19,16 @@ use super::{
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
-    stream::{self, ResponseStream, StreamClosed, StreamSender},
+    stream::{self, ResponseStream, StreamSender},
 };
 use crate::{
-    api::{
-        caller,
-        status::{operation_status, propose_status, read_status},
-    },
+    api::{caller, status::read_status},
     context::{OperationError, Server},
-    enrolment::wire::token,
+    enrolment::{api::tokens, wire::token},
+    fleet::backup,
     nodes::wire::parse_fingerprint,
     store::Status,
 };
-use crate::{etcd_backup, fleet::backup};
 
 pub(crate) async fn list(server: &Server, request: Request<ListServersRequest>) -> RpcResult<ServerList> {
     let ListServersRequest { server: id, stale, removed } = read_request(request)?;
@@ -51,19 +48,17 @@ pub(crate) async fn list(server: &Server, request: Request<ListServersRequest>) 
     };
     if id != 0 && found.items.is_empty() {
         let why = format!("there is no server {id}; see `muster server list`");
-        return Err(operation_status(OperationError::NotFound(why)));
+        return Err(OperationError::NotFound(why).into());
     }
     Ok(Response::new(found))
 }
 
 pub(crate) async fn create_token(server: &Server, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
     let (request, body) = read_mutation(server, request)?;
-    let command = token::parse_create_server(body).map_err(operation_status)?;
+    let command = token::parse_create_server(body)?;
     let id = command.id.clone();
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
-    let now_ms = server.store.now_ms();
-    let created = server.store.read(|state| state.server_tokens.get(&id).map(|created| token::server(created, now_ms)));
-    Ok(Response::new(created.unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })))
+    server.store.propose_for(request, command).await?;
+    Ok(Response::new(tokens::view(server, &id)))
 }
 
 pub(crate) async fn approve(server: &Server, request: Request<ApproveServerRequest>) -> RpcResult<ServerView> {
@@ -72,16 +67,16 @@ pub(crate) async fn approve(server: &Server, request: Request<ApproveServerReque
     if key_fingerprint.is_empty() {
         let problem = "is required: check the fingerprint in `muster server list -o wide` against the server's console, then \
              send it";
-        return Err(operation_status(OperationError::invalid("key_fingerprint", problem)));
+        return Err(OperationError::invalid("key_fingerprint", problem).into());
     }
-    let fingerprint = parse_fingerprint("key_fingerprint", &key_fingerprint).map_err(operation_status)?;
-    server.store.propose_for(request, ApproveServer { server: id, fingerprint }).await.map_err(propose_status)?;
+    let fingerprint = parse_fingerprint("key_fingerprint", &key_fingerprint)?;
+    server.store.propose_for(request, ApproveServer { server: id, fingerprint }).await?;
     Ok(Response::new(render_server(server, id)))
 }
 
 pub(crate) async fn promote(server: &Server, request: Request<ServerRequest>) -> RpcResult<ServerView> {
     let (request, ServerRequest { request_id: _, server: id }) = read_mutation(server, request)?;
-    server.store.propose_for(request, PromoteServer { server: id }).await.map_err(propose_status)?;
+    server.store.propose_for(request, PromoteServer { server: id }).await?;
     Ok(Response::new(render_server(server, id)))
 }
 
@@ -90,12 +85,9 @@ pub(crate) async fn remove(server: &Server, request: Request<RemoveServerRequest
     let (request, RemoveServerRequest { request_id: _, server: id, reason, force }) = read_mutation(server, request)?;
     let command = RemoveServer { server: id, force, reason };
     // A forced removal ignores which servers are reachable, so the leader is not queried.
-    let seen = if force {
-        server.store.status()
-    } else {
-        raft_group::view(server).await.map_err(|why| operation_status(why.into()))?
-    };
-    remove::run(server, &seen, (&user, request), command).await.map_err(operation_status)?;
+    let seen =
+        if force { server.store.status() } else { raft_group::view(server).await.map_err(OperationError::from)? };
+    remove::run(server, &seen, (&user, request), command).await?;
     Ok(Response::new(render_server(server, id)))
 }
 
@@ -110,12 +102,12 @@ pub(crate) async fn transfer(
         Ok(Response::new(TransferLeaderResponse { leader_id, raft_term: status.term }))
     };
     // Use the leader's view: this server may not have seen the last change yet.
-    let seen = raft_group::view(server).await.map_err(|why| operation_status(why.into()))?;
+    let seen = raft_group::view(server).await.map_err(OperationError::from)?;
     if transfer_leader::is_done(&seen, some(from), some(to)) {
         return done(seen);
     }
-    let to = server.store.read(|state| transfer_leader::choose(state, &seen, some(to))).map_err(operation_status)?;
-    raft_group::transfer_leadership(server, to).await.map_err(operation_status)?;
+    let to = server.store.read(|state| transfer_leader::choose(state, &seen, some(to)))?;
+    raft_group::transfer_leadership(server, to).await?;
     // This server may not have observed the new leader yet.
     done(Status { leader: Some(to), term: server.store.status().term.max(seen.term + 1), ..seen })
 }
@@ -125,7 +117,7 @@ pub(crate) async fn finish_server_upgrade(
     request: Request<FinishServerUpgradeRequest>,
 ) -> RpcResult<ServerList> {
     let (request, FinishServerUpgradeRequest { request_id: _ }) = read_mutation(server, request)?;
-    server.store.propose_for(request, FinishServerUpgrade {}).await.map_err(propose_status)?;
+    server.store.propose_for(request, FinishServerUpgrade {}).await?;
     let own = server.store.status();
     Ok(Response::new(server.store.read(|state| wire::list(state, &own, &own, ServerSelection::Present, false))))
 }
@@ -135,7 +127,7 @@ pub(crate) async fn snapshot(
     request: Request<TakeRaftSnapshotRequest>,
 ) -> RpcResult<TakeRaftSnapshotResponse> {
     read_mutation(server, request)?;
-    let snapshot_index = raft_group::take_snapshot(server).await.map_err(operation_status)?;
+    let snapshot_index = raft_group::take_snapshot(server).await?;
     Ok(Response::new(TakeRaftSnapshotResponse { server_id: server.store.status().id, snapshot_index }))
 }
 
@@ -150,26 +142,23 @@ pub(crate) async fn take_backup(
     request: Request<TakeBackupRequest>,
 ) -> RpcResult<ResponseStream<BackupPart>> {
     let (request, body) = read_mutation(server, request)?;
-    let recipient: Recipient =
-        body.recipient.parse().map_err(|error| operation_status(OperationError::invalid("recipient", error)))?;
-    backup::authorize(server, request, &recipient).await.map_err(operation_status)?;
+    let recipient: Recipient = body.recipient.parse().map_err(|error| OperationError::invalid("recipient", error))?;
+    backup::authorize(server, request, &recipient).await?;
     let own = server.clone();
     // Checking the etcd snapshots can exceed the RPC timeout, so it runs inside the stream.
     Ok(stream::start_transfer(&server.stopping, move |reader| async move {
-        match Box::pin(backup::build(&own, recipient, body.with_snapshots)).await {
-            Ok(backup) => Box::pin(feed(backup, reader)).await,
-            Err(error) => Err(reader.fail(operation_status(error)).await),
-        }
+        let backup = Box::pin(backup::build(&own, recipient, body.with_snapshots)).await?;
+        Box::pin(feed(backup, reader)).await
     }))
 }
 
-async fn feed(backup: backup::Backup, reader: StreamSender<BackupPart>) -> Result<(), StreamClosed> {
+async fn feed(backup: backup::Backup, reader: StreamSender<BackupPart>) -> Result<(), tonic::Status> {
     let backup::Backup { mut content, missing, .. } = backup;
     for cluster in missing {
         reader.send(BackupPart { part: Some(Part::SnapshotMissing(cluster)) }).await?;
     }
     while let Some(chunk) = content.next().await {
-        let chunk = etcd_backup::api::or_fail(chunk, &reader).await?;
+        let chunk = chunk.map_err(|error| tonic::Status::data_loss(format!("{error:#}")))?;
         reader.send(BackupPart { part: Some(Part::Chunk(chunk)) }).await?;
     }
     Ok(())

@@ -255,12 +255,12 @@ fn start_counters() {
 
 /// Records whether a quorum of voters has responded recently.
 pub fn has_quorum(has: bool) {
-    gauge!(RAFT_HAS_QUORUM).set(bool_value(has));
+    gauge!(RAFT_HAS_QUORUM).set(f64::from(has));
 }
 
 /// Records whether the server is sealed (its data keys are unavailable).
 pub fn sealed(sealed: bool) {
-    gauge!(SEALED).set(bool_value(sealed));
+    gauge!(SEALED).set(f64::from(sealed));
 }
 
 /// This server's Raft status, for metrics. An index is 0 if there is no such entry yet.
@@ -293,9 +293,9 @@ pub struct Raft {
 
 /// Records the Raft status. `before` is the previous status, used to detect a leader change.
 pub fn raft(before: &Raft, now: &Raft) {
-    gauge!(RAFT_HAS_LEADER).set(bool_value(now.leader.is_some()));
-    gauge!(RAFT_IS_LEADER).set(bool_value(now.leader == Some(now.id)));
-    gauge!(RAFT_IS_LEARNER).set(bool_value(now.learner));
+    gauge!(RAFT_HAS_LEADER).set(f64::from(now.leader.is_some()));
+    gauge!(RAFT_IS_LEADER).set(f64::from(now.leader == Some(now.id)));
+    gauge!(RAFT_IS_LEARNER).set(f64::from(now.learner));
     gauge!(RAFT_TERM).set(gauge_value(now.term));
     gauge!(RAFT_LAST_LOG_INDEX).set(gauge_value(now.last_log_index));
     gauge!(RAFT_APPLIED_INDEX).set(gauge_value(now.applied_index));
@@ -367,10 +367,6 @@ pub fn authentication_failed(reason: AuthenticationFailure) {
 
 pub(super) fn role_label(role: Option<Role>) -> &'static str {
     role.map_or("unassigned", Role::word)
-}
-
-fn bool_value(is: bool) -> f64 {
-    f64::from(u8::from(is))
 }
 
 /// Converts an integer to a gauge value. Exact up to 2^53, far above any index or size here.

@@ -16,19 +16,15 @@ use muster_state::{
 use tonic::{Request, Response};
 
 use super::{certificate, lockout_check};
-use crate::api::admin::call;
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
     page::page,
     resolve,
 };
+use crate::api::{admin::call, status::refusal_status};
 use crate::{
-    api::{
-        caller,
-        status::{operation_status, propose_status},
-        wire::time::timestamp,
-    },
+    api::{caller, wire::time::timestamp},
     context::{OperationError, Server},
     sign_in::{CODE_TTL, SignInLinkError},
 };
@@ -56,45 +52,42 @@ pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> Rp
         Ok(WireRole::Approver) => UserRole::Approver,
         Ok(WireRole::Admin) => UserRole::Admin,
         Ok(WireRole::Unspecified) | Err(_) => {
-            return Err(operation_status(OperationError::invalid("role", "is required: viewer, approver or admin")));
+            return Err(OperationError::invalid("role", "is required: viewer, approver or admin").into());
         }
     };
     let find = |text: &String| match text.as_str() {
         "" => Err(OperationError::invalid("clusters", "must not contain an empty name")),
         text => server.store.read(|state| resolve::cluster(state, "clusters", text).map(|cluster| cluster.id.clone())),
     };
-    let limited_to = clusters.iter().map(find).collect::<Result<_, _>>().map_err(operation_status)?;
+    let limited_to = clusters.iter().map(find).collect::<Result<_, _>>()?;
     let scope = if clusters.is_empty() { UserScope::Fleet } else { UserScope::Clusters(limited_to) };
     let ttl_ms = (ttl_seconds > 0).then(|| ttl_seconds.saturating_mul(1000));
     // Otherwise the caller could outlast its own lifetime under another name.
     let expires_ms = server.store.read(|state| state.users.get(&caller_name)?.expires_ms);
     let remaining_ms = expires_ms.map(|at| at.saturating_sub(server.store.clock_ms()));
     let ttl_ms = ttl_ms.into_iter().chain(remaining_ms).min();
-    certificate::add(server, request, (name, role, scope), ttl_ms, &csr_der)
-        .await
-        .map(certificate)
-        .map_err(operation_status)
+    Ok(certificate(certificate::add(server, request, (name, role, scope), ttl_ms, &csr_der).await?))
 }
 
 pub(crate) async fn renew(server: &Server, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
     let name = caller::user(&request)?.name;
     call::limit_rate(server, &request)?;
     let (request, RenewUserRequest { request_id: _, csr_der }) = read_mutation(server, request)?;
-    certificate::renew(server, request, name, &csr_der).await.map(certificate).map_err(operation_status)
+    Ok(certificate(certificate::renew(server, request, name, &csr_der).await?))
 }
 
 pub(crate) async fn revoke(server: &Server, request: Request<RevokeUserRequest>) -> RpcResult<WireUser> {
     let caller_name = caller::user(&request)?.name;
     let (request, RevokeUserRequest { request_id: _, name, with_grants, force }) = read_mutation(server, request)?;
     if !force {
-        server.store.read(|state| lockout_check::check(state, &caller_name, &name)).map_err(operation_status)?;
+        server.store.read(|state| lockout_check::check(state, &caller_name, &name))?;
     }
     let command = RevokeUser { name: name.clone(), with_all_but: with_grants.then(|| caller_name.clone()) };
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await?;
     let found = server.store.read(|state| state.users.get(&name).map(|known| render_user(state, &name, known)));
     let (grants, cluster_certificates) = (grants(server, &name, &caller_name), live_certificates(server, &name));
     let found = found.map(|found| WireUser { grants, cluster_certificates, ..found });
-    found.map(Response::new).ok_or_else(|| propose_status(Refusal::not_found("user", name).into()))
+    found.map(Response::new).ok_or_else(|| refusal_status(&Refusal::not_found("user", name)))
 }
 
 pub(crate) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
@@ -102,17 +95,17 @@ pub(crate) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>
     let CreateDashboardLinkRequest {} = read_request(request)?;
     // Require a voter. A non-voter never proposes a user's commands, so its dashboard could not
     // change anything.
-    server.keys().map_err(|not| operation_status(not.into()))?;
+    server.keys()?;
     let sign_in = server.sign_in.as_ref().ok_or_else(|| {
         let why = "does not serve the web dashboard: enable it with [dashboard] in its settings (see \
              docs/admin/dashboard.md)";
-        operation_status(OperationError::FailedPrecondition(format!("server {} {why}", server.id)))
+        OperationError::FailedPrecondition(format!("server {} {why}", server.id))
     })?;
     let url = sign_in.link(&caller).map_err(|error| match error {
         SignInLinkError::CertificateExpired(why) => {
-            operation_status(OperationError::FailedPrecondition(format!("server {}: {why}", server.id)))
+            OperationError::FailedPrecondition(format!("server {}: {why}", server.id))
         }
-        SignInLinkError::NoRandomness(none) => operation_status(OperationError::Internal(none.into())),
+        SignInLinkError::NoRandomness(none) => OperationError::Internal(none.into()),
     })?;
     let ttl_ms = u64::try_from(CODE_TTL.as_millis()).unwrap_or(u64::MAX);
     Ok(Response::new(DashboardLink { url, expires: timestamp(server.store.clock_ms().saturating_add(ttl_ms)) }))

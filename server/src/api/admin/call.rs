@@ -114,7 +114,7 @@ pub(crate) fn read_mutation<T: MutatingRequest>(
     let scope = super::confine::scope(server, &request)?;
     let identified = authenticate_mutation(request, scope)?;
     if !server.store.is_voter() {
-        return Err(status::operation_status(NotAVoter.into()));
+        return Err(NotAVoter.into());
     }
     Ok(identified)
 }
@@ -125,7 +125,7 @@ fn authenticate_mutation<T: MutatingRequest>(
 ) -> Result<(StateRequest, T), Status> {
     let caller = caller::user(&request)?.spiffe;
     let body = request.into_inner();
-    let request = idempotency_key(caller, scope, &body).map_err(status::operation_status)?;
+    let request = idempotency_key(caller, scope, &body)?;
     // Debug level is enough: the result is recorded as an event that names the user.
     tracing::debug!(user = request.caller, request = request.id, call = T::CALL, "received mutating request");
     Ok((request, body))

@@ -11,7 +11,7 @@ use tonic::{Request, Status};
 
 use super::resolve;
 use crate::{
-    api::{caller, status::operation_status},
+    api::caller,
     context::{NotAVoter, OperationError, Server},
 };
 
@@ -29,7 +29,7 @@ pub(crate) fn confine<T: Confine>(server: &Server, mut request: Request<T>) -> R
     if !scope.is_fleet() {
         let confined = server.store.read(|state| request.get_mut().confine(&Within { state, scope }));
         // A learner's state may lack the user or the resource, so the client must try a voter.
-        confined.map_err(|error| operation_status(if server.store.is_voter() { error } else { NotAVoter.into() }))?;
+        confined.map_err(|error| if server.store.is_voter() { error } else { NotAVoter.into() })?;
     }
     Ok(request)
 }
@@ -86,12 +86,12 @@ impl Within<'_> {
         all.iter_mut().try_for_each(|text| self.node(text))
     }
 
-    fn token(&self, text: &str) -> Outcome {
+    fn token(&self, text: &mut str) -> Outcome {
         let is_own = self.scope.includes_token(self.state, &TokenId(text.to_owned()));
         is_own.then_some(()).ok_or_else(|| not_found("token", text))
     }
 
-    fn job(&self, text: &str) -> Outcome {
+    fn job(&self, text: &mut str) -> Outcome {
         let node = self.state.job(&JobId(text.to_owned())).and_then(|job| self.state.nodes.get(&job.node));
         node.filter(|node| self.scope.includes_node(self.state, node)).map(drop).ok_or_else(|| not_found("job", text))
     }
@@ -126,31 +126,16 @@ names! {
     FollowLogsRequest { node: node }
     CreateTokenRequest { cluster: cluster }
     ListTokensRequest { cluster: cluster_filter }
+    RevokeTokenRequest { id: token }
+    RenewTokenRequest { id: token }
     CreateJoinCommandRequest { cluster: cluster }
+    CancelJobRequest { job: job }
     SubmitJobRequest { node: node }
     ListJobsRequest { cluster: cluster_filter, node: node_filter }
     ListOperationsRequest { cluster: cluster_filter }
     ListLocksRequest { cluster: cluster_filter }
     ReleaseLockRequest { cluster: cluster }
     ListEventsRequest { cluster: cluster_filter }
-}
-
-impl Confine for RevokeTokenRequest {
-    fn confine(&mut self, within: &Within<'_>) -> Outcome {
-        within.token(&self.id)
-    }
-}
-
-impl Confine for RenewTokenRequest {
-    fn confine(&mut self, within: &Within<'_>) -> Outcome {
-        within.token(&self.id)
-    }
-}
-
-impl Confine for CancelJobRequest {
-    fn confine(&mut self, within: &Within<'_>) -> Outcome {
-        within.job(&self.job)
-    }
 }
 
 impl Confine for ApplyClusterRequest {

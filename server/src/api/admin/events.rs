@@ -14,7 +14,7 @@ use super::{
     resolve::{self, NodeSelector},
 };
 use crate::{
-    api::{status::operation_status, wire},
+    api::wire,
     context::{OperationError, Server},
 };
 
@@ -69,20 +69,19 @@ impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
     pub(crate) fn parse(server: &Server, request: Request<ListEventsRequest>) -> Result<(Self, u64), Status> {
         let (scope, list_request) = (scope(server, &request)?, read_request(request)?);
-        let invalid = |_| operation_status(OperationError::invalid("page_token", "is not from this list"));
+        let invalid = |_| OperationError::invalid("page_token", "is not from this list");
         let after = match list_request.page_token.as_str() {
             "" => list_request.after,
             token => token.parse().map_err(invalid)?,
         };
-        let filter = server.store.read(|state| Self::of(state, scope, list_request)).map_err(operation_status)?;
+        let filter = server.store.read(|state| Self::of(state, scope, list_request))?;
         Ok((filter, after))
     }
 
     fn of(state: &State, scope: UserScope, list_request: ListEventsRequest) -> Result<Self, OperationError> {
         let ListEventsRequest { cluster, node, since, server, .. } = list_request;
-        let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
         Ok(Self {
-            cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
+            cluster: resolve::optional_cluster_id(state, &cluster)?,
             node: NodeSelector::parse(state, &scope, "node", &node)?,
             server: (server != 0).then_some(server),
             since_ms: wire::time::millis(since),

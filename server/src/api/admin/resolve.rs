@@ -5,7 +5,7 @@ use muster_state::{
     record::{Cluster, Node, UserScope},
 };
 
-use crate::context::OperationError;
+use crate::context::{OperationError, Server};
 
 /// The maximum number of candidates listed in an ambiguity error.
 const LISTED_CANDIDATES_MAX: usize = 8;
@@ -44,6 +44,16 @@ pub(crate) fn cluster<'a>(state: &'a State, field: &str, text: &str) -> Result<&
     }
     find_cluster(state, field, text)?
         .ok_or_else(|| OperationError::NotFound(format!("there is no cluster {text:?}; see `muster get clusters`")))
+}
+
+/// Returns the id of the cluster that the request field `cluster` names. See [`cluster`].
+pub(crate) fn existing_cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> {
+    server.store.read(|state| cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
+}
+
+/// Resolves the request field `cluster` where it is optional. Returns `None` if `text` is empty.
+pub(crate) fn optional_cluster_id(state: &State, text: &str) -> Result<Option<ClusterId>, OperationError> {
+    (!text.is_empty()).then(|| cluster(state, "cluster", text).map(|cluster| cluster.id.clone())).transpose()
 }
 
 /// Resolves a cluster's name, id or id prefix to its id. `text` must not be empty.

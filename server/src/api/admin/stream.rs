@@ -27,45 +27,31 @@ pub(crate) struct StreamSender<T> {
     out: mpsc::Sender<Result<T, Status>>,
 }
 
-/// The error returned when the stream to the client has ended.
-#[derive(Debug)]
-pub(crate) struct StreamClosed;
-
 impl<T: Send + 'static> StreamSender<T> {
     /// Sends one item, waiting for room in the queue.
-    pub(crate) async fn send(&self, item: T) -> Result<(), StreamClosed> {
-        self.out.send(Ok(item)).await.map_err(|_| StreamClosed)
+    pub(crate) async fn send(&self, item: T) -> Result<(), Status> {
+        self.out.send(Ok(item)).await.map_err(|_| Status::cancelled("the client disconnected"))
     }
 
-    /// Sends one item, or ends the stream with a `TooSlow` error if the queue stays full for
+    /// Sends one item, or returns a `TooSlow` error if the queue stays full for
     /// `SEND_TIMEOUT`.
-    pub(crate) async fn send_or_cut_off(&self, item: T) -> Result<(), StreamClosed> {
+    pub(crate) async fn send_or_cut_off(&self, item: T) -> Result<(), Status> {
         timeout(SEND_TIMEOUT, self.send(item)).await.unwrap_or_else(|_| {
             let why = format!("the client read nothing for {SEND_TIMEOUT:?}; watch again from your last revision");
-            // Spawned instead of awaited, so that the producer's memory is freed now and not when
-            // the client resumes reading.
-            let reader = Self { out: self.out.clone() };
-            tokio::spawn(async move { reader.fail(with_reason(Code::ResourceExhausted, why, "TooSlow")).await });
-            Err(StreamClosed)
+            Err(with_reason(Code::ResourceExhausted, why, "TooSlow"))
         })
-    }
-
-    /// Ends the stream with an error status.
-    pub(crate) async fn fail(&self, status: Status) -> StreamClosed {
-        let _ = self.out.send(Err(status)).await;
-        StreamClosed
     }
 }
 
 /// Starts a response stream whose items are produced by `feed`. The `feed` future is dropped as
-/// soon as the client disconnects or the server stops.
+/// soon as the client disconnects or the server stops. Its error becomes the status of the stream.
 pub(crate) fn start<T, F>(
     stopping: &CancellationToken,
     feed: impl FnOnce(StreamSender<T>) -> F,
 ) -> Response<ResponseStream<T>>
 where
     T: Send + 'static,
-    F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
+    F: Future<Output = Result<(), Status>> + Send + 'static,
 {
     start_with_capacity(QUEUE_CAPACITY, stopping, feed)
 }
@@ -77,7 +63,7 @@ pub(crate) fn start_transfer<T, F>(
 ) -> Response<ResponseStream<T>>
 where
     T: Send + 'static,
-    F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
+    F: Future<Output = Result<(), Status>> + Send + 'static,
 {
     start_with_capacity(QUEUED_CHUNKS, stopping, feed)
 }
@@ -90,18 +76,23 @@ fn start_with_capacity<T, F>(
 ) -> Response<ResponseStream<T>>
 where
     T: Send + 'static,
-    F: Future<Output = Result<(), StreamClosed>> + Send + 'static,
+    F: Future<Output = Result<(), Status>> + Send + 'static,
 {
     let (out, stream) = mpsc::channel(capacity);
     let (reader, stopping) = (out.clone(), stopping.clone());
     let feed = feed(StreamSender { out });
     tokio::spawn(async move {
+        let feed = async {
+            // The producer's memory is freed before this waits for a slow client.
+            let Err(status) = feed.await else { return };
+            let _ = reader.send(Err(status)).await;
+        };
         tokio::select! {
             () = stopping.cancelled() => {
                 let _ = reader.try_send(Err(Status::unavailable("the server is stopping; watch again on another server")));
             }
             () = reader.closed() => {}
-            _ = feed => {}
+            () = feed => {}
         }
     });
     Response::new(Box::pin(ReceiverStream::new(stream)))

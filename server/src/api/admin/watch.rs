@@ -18,17 +18,16 @@ use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
 };
-use tonic::Request;
+use tonic::{Request, Status};
 
 use super::{
     RpcResult,
     call::{read_request, role},
     confine,
-    stream::{self, ResponseStream, StreamClosed, StreamSender},
+    stream::{self, ResponseStream, StreamSender},
 };
 use crate::servers::raft_group;
 use crate::{
-    api::status::operation_status,
     context::{OperationError, Server},
     store::Revision,
 };
@@ -59,17 +58,13 @@ pub(crate) fn start(server: &Server, request: Request<WatchRequest>) -> RpcResul
     let watch_request = read_request(request)?;
     let revision = Revision::parse(&watch_request.revision);
     if revision.is_none() && !watch_request.revision.is_empty() {
-        return Err(operation_status(OperationError::invalid("revision", "is not a valid watch revision")));
+        return Err(OperationError::invalid("revision", "is not a valid watch revision").into());
     }
-    let scope = Scope::parse(server, watch_request, role, within).map_err(operation_status)?;
+    let scope = Scope::parse(server, watch_request, role, within)?;
     Ok(stream::start(&server.stopping, move |reader| feed(scope, revision, reader)))
 }
 
-async fn feed(
-    scope: Scope,
-    revision: Option<Revision>,
-    reader: StreamSender<WatchResponse>,
-) -> Result<(), StreamClosed> {
+async fn feed(scope: Scope, revision: Option<Revision>, reader: StreamSender<WatchResponse>) -> Result<(), Status> {
     let server = scope.server.clone();
     // A resumed watch reports the ID of everything that was removed, whichever cluster it belonged to.
     let revision = revision.filter(|_| !scope.is_limited());
@@ -122,7 +117,7 @@ struct Feed {
 }
 
 impl Feed {
-    async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), StreamClosed> {
+    async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), Status> {
         loop {
             let mut changes = self.scope.server.store.watch(|_| true);
             // Sleep after subscribing, so that an entry which the subscription missed has time to
@@ -132,13 +127,11 @@ impl Feed {
             }
             let group = group.borrow().clone();
             self.round(&group).await?;
-            if let Ok(Err(_stopped)) = timeout(POLL_INTERVAL, changes.changed()).await {
-                return Ok(());
-            }
+            let Ok(()) = changes.changed_or_elapsed(POLL_INTERVAL).await else { return Ok(()) };
         }
     }
 
-    async fn round(&mut self, group: &Group) -> Result<(), StreamClosed> {
+    async fn round(&mut self, group: &Group) -> Result<(), Status> {
         // Read the revision first, so that the state is at least as new as the revision.
         let (revision, entries) = self.scope.server.store.journal().since(self.revision);
         let is_reset = entries.is_none();
@@ -175,7 +168,7 @@ impl Feed {
     }
 
     /// Sends the update or removal of one object, unless the client is already up to date.
-    async fn sync_object(&mut self, key: (Kind, String), group: &Group) -> Result<(), StreamClosed> {
+    async fn sync_object(&mut self, key: (Kind, String), group: &Group) -> Result<(), Status> {
         // Yield periodically: 10,000 checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;
         let (kind, id) = (key.0.into(), key.1.clone());
@@ -196,7 +189,7 @@ impl Feed {
         if was_sent || may_have { self.send(Change::Removed(Removed { kind, id })).await } else { Ok(()) }
     }
 
-    async fn send(&mut self, change: Change) -> Result<(), StreamClosed> {
+    async fn send(&mut self, change: Change) -> Result<(), Status> {
         self.synced = None;
         self.reader.send_or_cut_off(WatchResponse { change: Some(change) }).await
     }

@@ -7,7 +7,7 @@ use tonic::{Request, Status};
 use super::{
     RpcResult,
     events::{Filter, Page},
-    stream::{self, ResponseStream, StreamClosed, StreamSender},
+    stream::{self, ResponseStream, StreamSender},
 };
 use crate::context::Server;
 
@@ -17,7 +17,7 @@ pub(crate) fn start(server: &Server, request: Request<ListEventsRequest>) -> Rpc
     Ok(stream::start(&server.stopping, move |reader| feed(feeding, filter, after, reader)))
 }
 
-async fn feed(server: Server, filter: Filter, mut after: u64, reader: StreamSender<Event>) -> Result<(), StreamClosed> {
+async fn feed(server: Server, filter: Filter, mut after: u64, reader: StreamSender<Event>) -> Result<(), Status> {
     // Subscribe before the first read, so that no event is missed between the two.
     let mut watch = server.store.watch(|change| matches!(change, Change::Event(_)));
     // A gap before the first page is not an error: those events were pruned before the watch began.
@@ -26,7 +26,7 @@ async fn feed(server: Server, filter: Filter, mut after: u64, reader: StreamSend
         let page = server.store.read(|state| Page::of(state, &filter, after));
         if page.is_gap && promised {
             let lost = format!("events after {after} are no longer kept: the client was too slow; watch again");
-            return Err(reader.fail(Status::data_loss(lost)).await);
+            return Err(Status::data_loss(lost));
         }
         for event in page.events {
             reader.send(event).await?;

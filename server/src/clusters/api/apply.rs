@@ -236,7 +236,7 @@ pub(super) async fn manifests(
     let Some(id) = &applied.cluster else { return Ok(()) };
     let is_empty = manifests.is_empty();
     let change = if dry_run {
-        let cluster = server.store.read(|state| state.cluster(id).cloned()).map_err(ProposeError::Refused)?;
+        let cluster = server.cluster(id)?;
         manifests.change(server, &cluster)?
     } else {
         manifests.store(server, request, id).await?
@@ -335,7 +335,7 @@ async fn create(server: &Server, request: Request, params: ApplyClusterParams) -
     }
     let id = create::run(server, request.clone(), spec, tokens, PkiSource::Generated).await?;
     // The files are sealed with the cluster's ID. No machine can join until they are stored.
-    let cluster = server.store.read(|state| state.cluster(&id).cloned()).map_err(ProposeError::Refused)?;
+    let cluster = server.cluster(&id)?;
     let generations = next_generations(server, &cluster, &cluster.spec, Some(files))?.generations;
     if !generations.is_empty() {
         let command = UpdateCluster { generations, ..UpdateCluster::new(cluster.id, cluster.revision, cluster.spec) };

@@ -12,7 +12,6 @@ use super::view;
 use crate::api::admin::{RpcResult, call::read_mutation, resolve};
 use crate::clusters::{self, import};
 use crate::{
-    api::status::operation_status,
     clusters::{create::PkiFiles, import::Import, set_credentials},
     context::{OperationError, Server},
     kubernetes,
@@ -30,15 +29,15 @@ pub(crate) async fn cluster(server: &Server, request: Request<ImportClusterReque
     let (request, mut body) = read_mutation(server, request)?;
     // Take the secrets first, so that they are zeroized even if validation fails.
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
-    let files = pki_files(mem::take(&mut body.pki)).map_err(operation_status)?;
-    let spec = clusters::wire::parse_spec(body.spec).map_err(operation_status)?;
-    let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
+    let files = pki_files(mem::take(&mut body.pki))?;
+    let spec = clusters::wire::parse_spec(body.spec)?;
+    let kubeconfig = kubeconfig(&text)?;
     let found = match &kubeconfig {
-        Some(kubeconfig) => Some(survey_cluster(kubeconfig).await.map_err(operation_status)?),
+        Some(kubeconfig) => Some(survey_cluster(kubeconfig).await?),
         None => None,
     };
     let import = Import { spec, files, kubeconfig, found: found.clone() };
-    let (id, notes) = import::run(server, request, import).await.map_err(operation_status)?;
+    let (id, notes) = import::run(server, request, import).await?;
     let mut cluster = view(server, &id);
     cluster.warnings.extend(notes);
     let stored = server.store.read(|state| state.clusters.get(&id).map(|cluster| cluster.spec.clone()));
@@ -53,15 +52,13 @@ pub(crate) async fn cluster(server: &Server, request: Request<ImportClusterReque
 pub(crate) async fn credentials(server: &Server, request: Request<SetClusterCredentialsRequest>) -> RpcResult<Cluster> {
     let (request, mut body) = read_mutation(server, request)?;
     let text = Zeroizing::new(mem::take(&mut body.kubeconfig));
-    let cluster = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned().map(Box::new));
-    let cluster = cluster.map_err(operation_status)?;
-    let kubeconfig = kubeconfig(&text).map_err(operation_status)?;
-    let kubeconfig =
-        kubeconfig.ok_or_else(|| operation_status(OperationError::invalid("kubeconfig", "is required")))?;
+    let cluster =
+        server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned().map(Box::new))?;
+    let kubeconfig = kubeconfig(&text)?.ok_or_else(|| OperationError::invalid("kubeconfig", "is required"))?;
     // Otherwise the caller could make this server query any HTTPS server that it can reach.
-    set_credentials::check(server, &cluster, &kubeconfig).map_err(operation_status)?;
-    survey_cluster(&kubeconfig).await.map_err(operation_status)?;
-    set_credentials::run(server, request, &cluster.id, &kubeconfig).await.map_err(operation_status)?;
+    set_credentials::check(server, &cluster, &kubeconfig)?;
+    survey_cluster(&kubeconfig).await?;
+    set_credentials::run(server, request, &cluster.id, &kubeconfig).await?;
     Ok(Response::new(view(server, &cluster.id)))
 }
 

@@ -20,7 +20,7 @@ use muster_state::{
 use strum::VariantArray as _;
 
 use crate::api::wire::time::{millis, timestamp};
-use crate::certificate_renewal;
+use crate::{certificate_renewal, clock::date};
 
 const DAY_MS: u64 = 86_400_000;
 /// How long before a CA's expiry the `CertificatesValid` condition starts to mention the expiry, in
@@ -94,11 +94,6 @@ fn render(kind: &str, condition: Condition) -> Wire {
 
 fn joined_ms(node: &Node) -> Option<u64> {
     node.steps.iter().find(|step| step.kind.ends_join()).filter(|_| node.has_joined()).map(|step| step.finished_ms)
-}
-
-fn date(ms: u64) -> String {
-    let at = i64::try_from(ms / 1000).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
-    at.unwrap_or(jiff::Timestamp::MAX).to_string()
 }
 
 /// Returns the condition for the cluster's most urgent certificate problem, if there is one.

@@ -20,10 +20,7 @@ use crate::api::admin::{
     resolve,
 };
 use crate::{
-    api::{
-        status::{operation_status, propose_status, with_reason},
-        wire::time::timestamp,
-    },
+    api::{status::with_reason, wire::time::timestamp},
     clusters::wire::parse_node_name,
     context::{OperationError, Server},
     enrolment::wire::token,
@@ -38,10 +35,10 @@ const JOIN_TTL_MAX_MS: u64 = 24 * 3600 * 1000;
 
 pub(crate) async fn create(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<Token> {
     let (request, body) = read_mutation(server, request)?;
-    let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
-    let command = token::parse_create(body, cluster).map_err(operation_status)?;
+    let cluster = resolve::existing_cluster_id(server, &body.cluster)?;
+    let command = token::parse_create(body, cluster)?;
     let id = command.id.clone();
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -49,18 +46,15 @@ pub(crate) async fn create(server: &Server, request: Request<CreateTokenRequest>
 pub(crate) async fn generate(server: &Server, request: Request<CreateTokenRequest>) -> RpcResult<GeneratedToken> {
     let (request, body) = read_mutation(server, request)?;
     if !body.id.is_empty() || !body.key_sha256.is_empty() {
-        return Err(operation_status(OperationError::invalid(
-            "id",
-            "must be empty, like key_sha256; or call CreateToken",
-        )));
+        return Err(OperationError::invalid("id", "must be empty, like key_sha256; or call CreateToken").into());
     }
-    let cluster = cluster_id(server, &body.cluster).map_err(operation_status)?;
-    let id = random_text::<TOKEN_ID_LENGTH>().map_err(operation_status)?;
-    let secret = format!("{TOKEN_PREFIX}{id}-{}", random_text::<TOKEN_SECRET_LENGTH>().map_err(operation_status)?);
+    let cluster = resolve::existing_cluster_id(server, &body.cluster)?;
+    let id = random_text::<TOKEN_ID_LENGTH>()?;
+    let secret = format!("{TOKEN_PREFIX}{id}-{}", random_text::<TOKEN_SECRET_LENGTH>()?);
     let body = CreateTokenRequest { id, key_sha256: token_key_sha256(&secret).to_vec(), ..body };
-    let command = token::parse_create(body, cluster).map_err(operation_status)?;
+    let command = token::parse_create(body, cluster)?;
     let id = command.id.clone();
-    server.store.propose_for(request, command).await.map_err(propose_status)?;
+    server.store.propose_for(request, command).await?;
     // A retry gets the reply of the first attempt, which created another token.
     let token = find(server, &id).ok_or_else(|| {
         let why = "this request has already created a token, whose secret is not stored; use a new request_id";
@@ -80,7 +74,7 @@ fn random_text<const N: usize>() -> Result<String, OperationError> {
 pub(crate) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
     let scope = scope(server, &request)?;
     let ListTokensRequest { cluster, page_size, page_token } = read_request(request)?;
-    let cluster = (!cluster.is_empty()).then(|| cluster_id(server, &cluster)).transpose().map_err(operation_status)?;
+    let cluster = server.store.read(|state| resolve::optional_cluster_id(state, &cluster))?;
     let ids = server.store.read(|state| ids(state, cluster.as_ref(), &scope));
     let (items, next_page_token) = page(ids, (page_size, &page_token), TokenId::to_string, |id| find(server, id));
     Ok(Response::new(TokenList { items, next_page_token }))
@@ -100,23 +94,23 @@ pub(crate) fn ids(state: &State, cluster: Option<&ClusterId>, scope: &UserScope)
 pub(crate) async fn revoke(server: &Server, request: Request<RevokeTokenRequest>) -> RpcResult<Token> {
     let (request, body) = read_mutation(server, request)?;
     let id = TokenId(body.id);
-    server.store.propose_for(request, RevokeToken { id: id.clone() }).await.map_err(propose_status)?;
+    server.store.propose_for(request, RevokeToken { id: id.clone() }).await?;
     Ok(Response::new(view(server, &id)))
 }
 
 pub(crate) async fn renew(server: &Server, request: Request<RenewTokenRequest>) -> RpcResult<Token> {
     let (request, body) = read_mutation(server, request)?;
     let id = TokenId(body.id);
-    let ttl_ms = token::parse_ttl(body.ttl_seconds).map_err(operation_status)?;
+    let ttl_ms = token::parse_ttl(body.ttl_seconds)?;
     let bootstrap = server.store.read(|state| state.bootstrap_tokens.contains_key(&id));
     if bootstrap {
         let why = format!(
             "{id} is a bootstrap token and cannot be renewed: Muster creates one when a node needs it; for a \
              machine without an agent, run `muster join-command`"
         );
-        return Err(operation_status(OperationError::FailedPrecondition(why)));
+        return Err(OperationError::FailedPrecondition(why).into());
     }
-    server.store.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await.map_err(propose_status)?;
+    server.store.propose_for(request, RenewEnrolmentToken { id: id.clone(), ttl_ms }).await?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -128,9 +122,8 @@ pub(crate) async fn join_command(
     request: Request<CreateJoinCommandRequest>,
 ) -> RpcResult<JoinCommand> {
     let (request, body) = read_mutation(server, request)?;
-    let parsed = cluster_id(server, &body.cluster).and_then(|id| Ok((id, join_params(&body, request.caller)?)));
-    let (id, params) = parsed.map_err(operation_status)?;
-    let line = join::run(server, &id, params).await.map_err(operation_status)?;
+    let id = resolve::existing_cluster_id(server, &body.cluster)?;
+    let line = join::run(server, &id, join_params(&body, request.caller)?).await?;
     Ok(Response::new(JoinCommand {
         line: line.text.expose().to_owned(),
         expires: line.expires_ms.and_then(timestamp),
@@ -171,12 +164,8 @@ fn join_ttl(seconds: u64) -> Result<u64, OperationError> {
     token::bounded_ttl(seconds, JOIN_TTL_DEFAULT_MS, JOIN_TTL_MAX_MS)
 }
 
-fn cluster_id(server: &Server, text: &str) -> Result<ClusterId, OperationError> {
-    server.store.read(|state| resolve::cluster(state, "cluster", text).map(|cluster| cluster.id.clone()))
-}
-
 /// Renders the token's current state, or only its id if the token no longer exists.
-fn view(server: &Server, id: &TokenId) -> Token {
+pub(crate) fn view(server: &Server, id: &TokenId) -> Token {
     find(server, id).unwrap_or_else(|| Token { id: id.to_string(), ..Token::default() })
 }
 

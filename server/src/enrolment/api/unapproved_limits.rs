@@ -11,12 +11,12 @@ use std::{
 };
 
 use aws_lc_rs::digest::{SHA256, digest};
-use muster_proto::enrolment::v1::{Proof, refused::Reason};
+use muster_proto::enrolment::v1::Proof;
 use muster_secrets::pki::CertificateRequest;
 use muster_state::{Digest, NodeId, TokenId, limits::network, record::TokenStatus};
 use parking_lot::Mutex;
 
-use super::{EnrolError, refused};
+use super::{EnrolError, retry_later};
 use crate::{
     context::Server,
     enrolment::machine::Claims,
@@ -101,10 +101,6 @@ impl UnapprovedLimits {
             retry_later("too many enrolment requests with this key are open on this server; retrying later")
         })
     }
-}
-
-fn retry_later(message: &str) -> EnrolError {
-    EnrolError::Refused(refused(Reason::Unavailable, message.to_owned(), true))
 }
 
 fn presents_valid_token(server: &Server, proof: &Proof) -> bool {

@@ -4,9 +4,9 @@ use muster_proto::admin::v1::{RunScheduledBackupRequest, ScheduledBackups, Store
 use muster_state::{Change, State, command::RequestBackup};
 use tonic::Request;
 
-use crate::api::admin::stream::{self, ResponseStream, StreamClosed};
+use crate::api::admin::stream::{self, ResponseStream};
 use crate::api::admin::{RpcResult, call::read_mutation};
-use crate::api::{status::operation_status, wire::time::timestamp};
+use crate::api::wire::time::timestamp;
 use crate::context::Server;
 
 /// Asks the leader for a backup, and sends the result when the attempt has finished.
@@ -15,12 +15,12 @@ pub(crate) async fn run(
     request: Request<RunScheduledBackupRequest>,
 ) -> RpcResult<ResponseStream<ScheduledBackups>> {
     let (request, _) = read_mutation(server, request)?;
-    let number = server.store.propose_for(request, RequestBackup {}).await;
-    let (number, store) = (number.map_err(|error| operation_status(error.into()))?, server.store.clone());
+    let number = server.store.propose_for(request, RequestBackup {}).await?;
+    let store = server.store.clone();
     // A backup can exceed the RPC timeout, so the wait runs inside the stream.
     Ok(stream::start(&server.stopping, move |reader| async move {
         let result = |state: &State| (state.backups.answered >= number).then(|| render(state, state.now_ms));
-        let result = store.until(|change| *change == Change::Fleet, result).await.map_err(|_| StreamClosed)?;
+        let Ok(result) = store.until(|change| *change == Change::Fleet, result).await else { return Ok(()) };
         reader.send(result).await
     }))
 }

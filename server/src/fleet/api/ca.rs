@@ -8,7 +8,7 @@ use crate::api::admin::{
     call::{read_mutation, read_request},
 };
 use crate::{
-    api::{status::operation_status, wire},
+    api::wire,
     context::Server,
     fleet::rotate_ca::{self, RotationStatus},
 };
@@ -20,13 +20,13 @@ pub(crate) async fn get(server: &Server, request: Request<GetCaStatusRequest>) -
 
 pub(crate) async fn rotate(server: &Server, request: Request<RotateCaRequest>) -> RpcResult<CaStatus> {
     let (request, RotateCaRequest { request_id: _ }) = read_mutation(server, request)?;
-    rotate_ca::run(server, request).await.map_err(operation_status)?;
+    rotate_ca::run(server, request).await?;
     ca_status_response(server).await
 }
 
 pub(crate) async fn finish(server: &Server, request: Request<FinishCaRotationRequest>) -> RpcResult<CaStatus> {
     let (request, FinishCaRotationRequest { request_id: _, force }) = read_mutation(server, request)?;
-    rotate_ca::finish(server, request, force).await.map_err(operation_status)?;
+    rotate_ca::finish(server, request, force).await?;
     ca_status_response(server).await
 }
 
@@ -34,7 +34,7 @@ async fn ca_status_response(server: &Server) -> RpcResult<CaStatus> {
     server.refresh_trust_anchors();
     let pin = server.anchors.get().pin().to_string();
     let RotationStatus { since_ms, previous_pin, servers_behind, nodes_behind: (nodes, names) } =
-        rotate_ca::rotation_status(server).await.map_err(operation_status)?;
+        rotate_ca::rotation_status(server).await?;
     Ok(Response::new(CaStatus {
         pin,
         previous_pin,

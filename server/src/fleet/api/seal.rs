@@ -8,8 +8,8 @@ use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
 };
+use crate::context::Server;
 use crate::fleet::data_keys;
-use crate::{api::status::operation_status, context::Server};
 
 pub(crate) fn get(server: &Server, request: Request<GetSealRequest>) -> RpcResult<Seal> {
     let GetSealRequest {} = read_request(request)?;
@@ -18,7 +18,7 @@ pub(crate) fn get(server: &Server, request: Request<GetSealRequest>) -> RpcResul
 
 pub(crate) async fn rotate(server: &Server, request: Request<RotateDataKeyRequest>) -> RpcResult<Seal> {
     let (request, RotateDataKeyRequest { request_id: _ }) = read_mutation(server, request)?;
-    data_keys::run(server, Some(request)).await.map_err(operation_status)?;
+    data_keys::run(server, Some(request)).await?;
     Ok(Response::new(server.store.read(render_seal)))
 }
 

@@ -66,7 +66,7 @@ impl NodeStream {
         self.server.store.propose(command).await.map_err(|error| super::identity_status(error.into()))?;
         // Recording the hello may have detected a copied key and locked the node.
         let locked = self.server.store.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
-        locked.map_or(Ok(()), |reason| Err(status::propose_status(Refusal::Locked(reason).into())))
+        locked.map_or(Ok(()), |reason| Err(status::refusal_status(&Refusal::Locked(reason))))
     }
 
     fn hello_command(&self, hello: Hello) -> Result<RecordHello, Status> {
@@ -273,12 +273,10 @@ async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), S
         server.budgets.wait_for_node_write(&node.id).await;
     }
     match message {
-        FromAgent::Hello(hello) => {
-            server.store.propose(stream.hello_command(hello)?).await.map_err(status::propose_status)
-        }
+        FromAgent::Hello(hello) => server.store.propose(stream.hello_command(hello)?).await.map_err(Status::from),
         FromAgent::Preflight(preflight) => fresh_preflight(stream, preflight.0).await,
         FromAgent::Probe(Probe {}) => match last_hello(stream) {
-            Some(known) => server.store.propose(known).await.map_err(status::propose_status),
+            Some(known) => server.store.propose(known).await.map_err(Status::from),
             None => Ok(()),
         },
         FromAgent::ClockUnixMs(agent_unix_ms) => safety::compare_clock(stream, agent_unix_ms).await,
@@ -300,7 +298,7 @@ async fn handle_message(stream: &NodeStream, message: FromAgent) -> Result<(), S
 async fn fresh_preflight(stream: &NodeStream, preflight: Preflight) -> Result<(), Status> {
     let Some(mut command) = last_hello(stream) else { return Ok(()) };
     command.preflight = preflight.accepted(stream.server.store.clock_ms());
-    stream.server.store.propose(command).await.map_err(status::propose_status)
+    stream.server.store.propose(command).await.map_err(Status::from)
 }
 
 /// Marks the agent as connected again if the replicated state wrongly shows it as disconnected.
@@ -311,7 +309,7 @@ async fn reattach_if_lost(stream: &NodeStream) -> Result<(), Status> {
         node.is_some_and(|node| node.attached.is_none() && node.locked.is_none())
     });
     let Some(known) = is_forgotten.then(|| last_hello(stream)).flatten() else { return Ok(()) };
-    stream.server.store.propose(known).await.map_err(status::propose_status)
+    stream.server.store.propose(known).await.map_err(Status::from)
 }
 
 /// Builds a Raft command that marks the agent as connected through this stream. The agent's
@@ -355,6 +353,6 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
             tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "agent report refused");
             Ok(())
         }
-        other => other.map_err(status::propose_status),
+        other => other.map_err(Status::from),
     }
 }

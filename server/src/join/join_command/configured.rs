@@ -7,10 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use muster_cluster::{KubeadmFields, configuration::LocalSettings};
 use muster_kubeadm::{
-    config::{
-        DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, Timeouts,
-        render_join_command,
-    },
+    config::{DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, render_join_command},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
@@ -19,6 +16,7 @@ use muster_state::record::{BootstrapToken, Cluster, Role};
 
 use super::{Discovery, JoinCommandParams};
 use crate::{
+    clusters::client_identity,
     context::{OperationError, Server},
     join::payload::{NodeSettings, open_certificate_key, open_token},
 };
@@ -85,15 +83,11 @@ pub(super) fn render(
     let spec = &cluster.spec;
     let (settings, role) = node_settings(cluster, record)
         .ok_or_else(|| anyhow!("token {} was not created by `muster join-command --node-name`", record.id))?;
-    let ca = cluster
-        .certificates
-        .iter()
-        .find(|ca| ca.name == "ca.crt")
-        .ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
+    let ca = client_identity::ca(cluster).ok_or_else(|| anyhow!("the cluster's stored PKI has no ca.crt"))?;
     let control_plane = match role {
         Role::ControlPlane => Some(JoinControlPlane {
             local_api: settings.local_api(),
-            certificate_key: Some(open_certificate_key(server, &cluster.id, cluster)?),
+            certificate_key: Some(open_certificate_key(server, cluster)?),
         }),
         Role::Worker => None,
     };
@@ -103,14 +97,13 @@ pub(super) fn render(
         discovery: Found::Token {
             token: open_token(server, record)?,
             endpoint: spec.kubernetes.endpoint.parse().map_err(|err| anyhow!("invalid cluster endpoint: {err}"))?,
-            pins: pins_of_pem(ca.pem.as_bytes()).map_err(|err| anyhow!(err))?,
+            pins: pins_of_pem(ca.as_bytes()).map_err(|err| anyhow!(err))?,
             unsafe_skip: false,
         },
         tls_bootstrap_token: None,
         control_plane,
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
-        skip_phases: Vec::new(),
-        timeouts: Timeouts { discovery: (!cluster.initialised).then_some(DISCOVERY_TIMEOUT), ..Timeouts::default() },
+        discovery_timeout: (!cluster.initialised).then_some(DISCOVERY_TIMEOUT),
         extra: fields(cluster, role),
     };
     Ok(render_join_command(&inputs).map_err(|err| anyhow!(err))?)

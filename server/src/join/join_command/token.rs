@@ -10,7 +10,6 @@ use muster_state::{
 };
 use tokio::time::timeout;
 
-use super::cluster as cluster_of;
 use crate::{
     context::{OperationError, Server},
     join::mint_token,
@@ -86,7 +85,7 @@ pub(super) async fn ensure_pending_token(
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
     let mut watch = server.store.watch(|_| true);
     let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
-        while !cluster_of(server, &cluster.id)?.has_certificates(server.store.now_ms()) {
+        while !server.cluster(&cluster.id)?.has_certificates(server.store.now_ms()) {
             watch.changed().await.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
         }
         Ok(())

@@ -6,14 +6,9 @@ use muster_cluster::{
     maintenance::upgrade::Target,
 };
 use muster_state::record::{Cluster, Generation, JobInput, Pool};
-use zeroize::Zeroizing;
 
 use super::{File, Payload, Records};
 use crate::{context::Server, maintenance::generations};
-
-fn file(path: &str, mode: u32, content: &str) -> File {
-    File { path: path.to_owned(), mode, content: Zeroizing::new(content.as_bytes().to_vec()), transient: false }
-}
 
 /// Returns the target of a maintenance job that applies a version of the cluster's configuration to a
 /// node. Returns `None` for any other job, which must not receive the configuration's secrets.
@@ -33,9 +28,9 @@ pub(super) fn pool_files(
     let (settings, contents) = (&generation.settings, generations::open(&server.keys()?.sealer, cluster, generation)?);
     let managed = settings.files.iter().filter(|version| version.is_for(pool)).map(|version| {
         let missing = || format!("the content of {} is not stored: apply the cluster file again", version.path);
-        Ok(file(&version.path, version.mode, contents.get(&version.path).with_context(missing)?))
+        Ok(File::persistent(&version.path, version.mode, contents.get(&version.path).with_context(missing)?))
     });
-    let patch = settings.pool_patch(pool).map(|(path, content)| Ok(file(&path, 0o600, &content)));
+    let patch = settings.pool_patch(pool).map(|(path, content)| Ok(File::persistent(&path, 0o600, &content)));
     managed.chain(patch).collect()
 }
 
@@ -45,7 +40,8 @@ pub(super) fn initial_files(server: &Server, records: &Records) -> anyhow::Resul
     let Records { cluster, node, .. } = records;
     let published = &cluster.configuration.published;
     let mut files = pool_files(server, cluster, published, records.pool()?)?;
-    files.push(file(APPLIED_PATH, 0o600, &serde_json::to_string(&cluster.configuration_of(node, published))?));
+    let applied = serde_json::to_string(&cluster.configuration_of(node, published))?;
+    files.push(File::persistent(APPLIED_PATH, 0o600, &applied));
     Ok(files)
 }
 
@@ -64,7 +60,7 @@ pub(super) fn render(server: &Server, records: &Records, target: &Target) -> any
         cluster: configuration.change(generation, |settings| &settings.cluster, target.overwrite_drift),
         kubelet: configuration.change(generation, |settings| &settings.kubelet, target.overwrite_drift),
     };
-    files.push(File { transient: true, ..file(CHANGE_PATH, 0o600, &serde_json::to_string(&change)?) });
+    files.push(File { transient: true, ..File::persistent(CHANGE_PATH, 0o600, &serde_json::to_string(&change)?) });
     Ok(Payload { files, ..Payload::default() })
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use muster_kubeadm::{
-    config::{DEFAULT_CERTIFICATES_DIR, InitInputs, InitToken, Networking, Rendered, Timeouts, render_init},
+    config::{DEFAULT_CERTIFICATES_DIR, InitInputs, InitToken, Networking, Rendered, render_init},
     group::{BootstrapGroup, Role},
     token_secret::Usages,
     version::KubernetesVersion,
@@ -31,7 +31,7 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
 /// Renders `init.yaml`, and returns it with the secret values to redact from output.
 fn config(server: &Server, records: &Records) -> anyhow::Result<(Rendered, Vec<Zeroizing<String>>)> {
     let spec = &records.cluster.spec;
-    let certificate_key = open_certificate_key(server, &records.cluster.id, &records.cluster)?;
+    let certificate_key = open_certificate_key(server, &records.cluster)?;
     let mut scrub = vec![Zeroizing::new(certificate_key.expose().expose().to_owned())];
     let mut tokens = Vec::new();
     let first = records.cluster.first_token.as_ref().and_then(|id| records.tokens.iter().find(|token| token.id == *id));
@@ -71,7 +71,6 @@ pub(super) fn inputs(settings: &NodeSettings<'_>) -> anyhow::Result<InitInputs> 
         tokens: Vec::new(),
         certificate_key: None,
         skip_phases: Vec::new(),
-        timeouts: Timeouts::default(),
         extra: spec.kubeadm.clone(),
     })
 }

@@ -4,7 +4,7 @@
 use anyhow::anyhow;
 use muster_cluster::job::RESUME_CONFIG;
 use muster_kubeadm::{
-    config::{DEFAULT_CERTIFICATES_DIR, Discovery, JoinControlPlane, JoinInputs, Timeouts, render_join},
+    config::{DEFAULT_CERTIFICATES_DIR, Discovery, JoinControlPlane, JoinInputs, render_join},
     discovery,
     endpoint::Endpoint,
     pin::pins_of_pem,
@@ -50,7 +50,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
                 files.extend(pki_files::render(server, &records.cluster)?);
                 None
             } else {
-                let key = open_certificate_key(server, &cluster.id, cluster)?;
+                let key = open_certificate_key(server, cluster)?;
                 scrub.push(Zeroizing::new(key.expose().expose().to_owned()));
                 Some(key)
             };
@@ -64,8 +64,7 @@ pub(super) fn render(server: &Server, records: &Records, kind: JobKind) -> anyho
         tls_bootstrap_token: found.tls_token,
         control_plane,
         certificates_dir: DEFAULT_CERTIFICATES_DIR.into(),
-        skip_phases: Vec::new(),
-        timeouts: Timeouts::default(),
+        discovery_timeout: None,
         extra: cluster.spec.kubeadm.clone(),
     };
     let file = File::transient(CONFIG, render_join(&inputs)?.file.expose());

@@ -6,7 +6,6 @@ use muster_kubeadm::{
 };
 use muster_secrets::pki::file;
 use muster_state::record::Cluster;
-use zeroize::Zeroizing;
 
 use super::File;
 use crate::context::{Server, sealed_secret::Secret};
@@ -14,13 +13,8 @@ use crate::context::{Server, sealed_secret::Secret};
 /// Returns the cluster's CA certificates, `sa.pub` and decrypted private keys as files.
 pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<File>> {
     let keys = server.keys()?;
-    let to_file = |name: &str, mode, content: Zeroizing<Vec<u8>>| File {
-        path: format!("{DEFAULT_CERTIFICATES_DIR}/{name}"),
-        mode,
-        content,
-        transient: false,
-    };
-    let public = |text: &str| Zeroizing::new(text.as_bytes().to_vec());
+    let path = |name: &str| format!("{DEFAULT_CERTIFICATES_DIR}/{name}");
+    let public = |name: &str, pem: &str| File::persistent(&path(name), 0o644, pem);
     // An external etcd has its own CA. That certificate was either imported with the PKI, or is
     // already on the machine, often under the same file name as the one that Muster generated.
     let is_external = etcd_topology(&cluster.spec.kubeadm) == EtcdTopology::External;
@@ -31,11 +25,11 @@ pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<F
         _ => true,
     };
     let certificates = cluster.certificates.iter().filter(|ca| is_wanted(&ca.name));
-    let mut files: Vec<File> = certificates.map(|ca| to_file(&ca.name, 0o644, public(&ca.pem))).collect();
-    files.push(to_file("sa.pub", 0o644, public(&cluster.service_account_public)));
+    let mut files: Vec<File> = certificates.map(|ca| public(&ca.name, &ca.pem)).collect();
+    files.push(public("sa.pub", &cluster.service_account_public));
     for (name, secret) in cluster.keys.iter().filter(|(name, _)| is_wanted(name)) {
         let key = Secret::ClusterKey(&cluster.id, name).open(&keys.sealer, secret)?;
-        files.push(to_file(name, 0o600, key));
+        files.push(File { path: path(name), mode: 0o600, content: key, transient: false });
     }
     Ok(files)
 }

@@ -9,7 +9,7 @@ use muster_state::record::{Cluster, Role, Snapshot};
 use zeroize::Zeroizing;
 
 use super::{File, NodeSettings, Payload, init, pki_files};
-use crate::context::Server;
+use crate::{clusters::client_identity, context::Server};
 
 /// The `kubeadm init` phases to skip during a restore. The objects that they create are already in
 /// the etcd snapshot, and may have been modified since the cluster was created.
@@ -52,11 +52,7 @@ pub(crate) fn render(
 /// Returns the cluster's CA certificate as the payload for adopting an existing node. The agent
 /// compares it with the CA certificate on the machine, and does not write it.
 pub(super) fn adopt(cluster: &Cluster) -> Payload {
-    let files = cluster.certificates.iter().filter(|ca| ca.name == CA_CRT).map(|ca| File {
-        path: format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"),
-        mode: 0o644,
-        content: Zeroizing::new(ca.pem.clone().into_bytes()),
-        transient: false,
-    });
-    Payload { files: files.collect(), ..Payload::default() }
+    let path = format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}");
+    let file = client_identity::ca(cluster).map(|pem| File::persistent(&path, 0o644, pem));
+    Payload { files: Vec::from_iter(file), ..Payload::default() }
 }

@@ -86,9 +86,7 @@ impl<'a> Observer<'a> {
         };
         let own = match has_key.then(|| self.client()) {
             Some(Ok(client)) => Box::pin(client.observe(&seeds)).await,
-            Some(Err(err)) => {
-                Err(vec![(String::new(), ConnectError { evidence: Evidence::None, message: format!("{err:#}") })])
-            }
+            Some(Err(err)) => Err(vec![(String::new(), ConnectError::unreachable(format!("{err:#}")))]),
             None if seeds.iter().all(|seed| seed.node_name.is_empty()) => return Observed::NoAccess,
             None => Err(Vec::new()),
         };
@@ -135,10 +133,7 @@ impl<'a> Observer<'a> {
 
     async fn query_agent(&self, agent: &Destination) -> Result<EtcdReport, ConnectError> {
         let name = &agent.node_name;
-        let invalid = || ConnectError {
-            evidence: Evidence::None,
-            message: format!("the agent of {name} returned no valid etcd report"),
-        };
+        let invalid = || ConnectError::unreachable(format!("the agent of {name} returned no valid etcd report"));
         let node = &agent.tunnel.as_ref().ok_or_else(invalid)?.node;
         let (io, mut json) = (open_tunnel(self.server, node, name, TunnelTarget::EtcdReport).await?, Vec::new());
         let read = timeout(REPORT_TIMEOUT, io.take(RESPONSE_BYTES_MAX as u64).read_to_end(&mut json)).await;
@@ -214,9 +209,7 @@ impl Observed {
         match self {
             Self::Report(_) => "quorum unavailable".to_owned(),
             Self::Failed(errors) => {
-                let mut errors: Vec<ConnectError> = errors.iter().map(|(_, error)| error.clone()).collect();
-                errors.sort_by(|a, b| a.message.cmp(&b.message));
-                errors.dedup_by(|a, b| a.message == b.message);
+                let errors: Vec<ConnectError> = errors.iter().map(|(_, error)| error.clone()).collect();
                 ConnectError::combine(&errors).message
             }
             Self::NoAccess => "Muster has neither the etcd CA key nor an agent on a control plane".to_owned(),

@@ -207,7 +207,7 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             Box::pin(check_drift(client, server, id)).await?;
             next_check = Instant::now() + DRIFT_INTERVAL;
         } else if let Ok(changed) = timeout_at(next_check, watch.changed()).await {
-            changed.map_err(|stopped| LinkError::Undecided(stopped.to_string()))?;
+            changed?;
             sleep(super::BUSY_INTERVAL).await;
         }
     }

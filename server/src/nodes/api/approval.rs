@@ -16,7 +16,6 @@ use crate::api::admin::{
     resolve,
 };
 use crate::{
-    api::status::{operation_status, propose_status},
     clusters::wire::parse_node_name,
     context::{OperationError, Server},
     nodes::wire::parse_fingerprint,
@@ -38,9 +37,9 @@ const REFUSALS: [Code; 7] = [
 pub(crate) async fn approve(server: &Server, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
     let (request, body) = read_mutation(server, confine(server, request)?)?;
-    let command = server.store.read(|state| parse(state, body)).map_err(operation_status)?;
+    let command = server.store.read(|state| parse(state, body))?;
     let (id, key) = (command.node.clone(), command.key);
-    server.store.propose_for(request, ApproveNode { workers_only, ..command }).await.map_err(propose_status)?;
+    server.store.propose_for(request, ApproveNode { workers_only, ..command }).await?;
     // A machine that is known from a restored backup keeps its previous id.
     let id = server.store.read(|state| state.node_of_key(&key).map(|node| node.id.clone())).unwrap_or(id);
     Ok(Response::new(render_node(server, &id, None, workers_only)))
@@ -55,7 +54,7 @@ pub(crate) async fn approve_all(
     let (metadata, extensions, body) = request.into_parts();
     if body.approvals.len() > muster_proto::APPROVALS_MAX {
         let problem = format!("exceeds the limit of {} in one request; send several", muster_proto::APPROVALS_MAX);
-        return Err(operation_status(OperationError::invalid("approvals", problem)));
+        return Err(OperationError::invalid("approvals", problem).into());
     }
     let approve_one = |approval| {
         let request = Request::from_parts(metadata.clone(), extensions.clone(), approval);
@@ -98,13 +97,12 @@ pub(super) fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNo
              the facts have changed since";
         return Err(OperationError::invalid("facts_revision", problem));
     }
-    let cluster_id = || resolve::cluster(state, "cluster", &cluster).map(|cluster| cluster.id.clone());
     let node_name = || parse_node_name("name", &name);
     Ok(ApproveNode {
         node: resolve::node_id(state, "node", &node)?,
         key: parse_fingerprint("key_fingerprint", &key_fingerprint)?,
         facts_revision,
-        cluster: (!cluster.is_empty()).then(cluster_id).transpose()?,
+        cluster: resolve::optional_cluster_id(state, &cluster)?,
         name: (!name.is_empty()).then(node_name).transpose()?,
         pool: (!pool.is_empty()).then_some(pool),
         replace,

@@ -8,16 +8,16 @@ use std::{collections::BTreeMap, time::Duration};
 use muster_proto::admin::v1::{FollowLogsRequest, LogLine};
 use muster_state::NodeId;
 use tokio::{sync::mpsc, task::JoinSet, time::interval};
-use tonic::Request;
+use tonic::{Request, Status};
 
 use crate::api::admin::{
     RpcResult,
     call::read_request,
     resolve,
-    stream::{self, ResponseStream, StreamClosed, StreamSender},
+    stream::{self, ResponseStream, StreamSender},
 };
 use crate::{
-    api::{status::operation_status, wire::time::timestamp},
+    api::wire::time::timestamp,
     context::Server,
     peers::{
         Client, Peer, TransportError,
@@ -37,10 +37,9 @@ const LINE_BUFFER_SIZE: usize = 64;
 pub(crate) fn follow(server: &Server, request: Request<FollowLogsRequest>) -> RpcResult<ResponseStream<LogLine>> {
     let scope = crate::api::admin::confine::scope(server, &request)?;
     let FollowLogsRequest { node, no_follow } = read_request(request)?;
-    let found = server
+    let (id, is_pending) = server
         .store
-        .read(|state| resolve::node(state, "node", &node).map(|it| (it.id.clone(), it.placement().is_none())));
-    let (id, is_pending) = found.map_err(operation_status)?;
+        .read(|state| resolve::node(state, "node", &node).map(|it| (it.id.clone(), it.placement().is_none())))?;
     // A pending machine may be approved into a cluster that the caller cannot read.
     let no_follow = no_follow || (is_pending && !scope.is_fleet());
     let (store, sessions, client) = (server.store.clone(), server.sessions.clone(), server.peers.clone());
@@ -117,7 +116,7 @@ async fn feed(
     node: NodeId,
     follow: bool,
     reader: StreamSender<LogLine>,
-) -> Result<(), StreamClosed> {
+) -> Result<(), Status> {
     let (cursors, backlog) = read_all_sources(sources(), &node).await;
     for line in backlog {
         reader.send(render(line)).await?;

@@ -14,7 +14,7 @@ use super::{Filter, approval, render_node};
 use crate::{
     api::{
         admin::{RpcResult, call::read_mutation, resolve},
-        status::{operation_status, propose_status},
+        status::refusal_status,
     },
     context::{OperationError, Server},
     kubernetes::etcd,
@@ -29,22 +29,22 @@ const ADDRESSES_MAX: usize = 16;
 pub(crate) async fn remove(server: &Server, request: Request<RemoveNodesRequest>) -> RpcResult<RemoveNodesResponse> {
     let (request, body) = read_mutation(server, request)?;
     let dry_run = body.dry_run;
-    let mut command = server.store.read(|state| parse(state, body)).map_err(operation_status)?;
+    let mut command = server.store.read(|state| parse(state, body))?;
     for (cluster, host) in server.store.read(|state| affected_endpoints(state, &command.nodes)) {
         // The state's member list may be several seconds old.
         let (recorded, addresses) = tokio::join!(Box::pin(etcd::refresh(server, &cluster)), addresses_of(host));
-        recorded.map_err(propose_status)?;
+        recorded?;
         command.endpoint_addresses.insert(cluster, addresses);
     }
     let before: Vec<_> = command.nodes.iter().map(|id| (id.clone(), Filter::everything().view(server, id))).collect();
     let mut response = RemoveNodesResponse::default();
     if dry_run {
-        let plan = server.store.read(|state| command.plan(state)).map_err(|refusal| propose_status(refusal.into()))?;
+        let plan = server.store.read(|state| command.plan(state)).map_err(|refusal| refusal_status(&refusal))?;
         response.steps = plan.steps.iter().map(ToString::to_string).collect();
         response.warnings = plan.warnings.iter().map(ToString::to_string).collect();
         response.members = plan.members.iter().map(ToString::to_string).collect();
     } else {
-        server.store.propose_for(request.clone(), command).await.map_err(propose_status)?;
+        server.store.propose_for(request.clone(), command).await?;
         response.operations = crate::operations::api::requested(server, &request);
     }
     response.nodes = before.into_iter().map(|(id, before)| render_node(server, &id, before, false)).collect();

@@ -65,7 +65,7 @@ impl Client {
     /// Returns the id of the fleet server at a configured address, or an error message if none
     /// responds there.
     pub async fn identify(&self, peer: &Peer) -> Result<ServerId, String> {
-        let credentials = self.credentials().ok_or("this server has no certificate yet")?;
+        let credentials = self.credentials()?;
         dial::identify(peer, &credentials).await
     }
 

@@ -43,6 +43,7 @@ pub struct Announcer<M: Machine> {
 }
 
 /// The shared inputs of the tasks that send the startup announcement to each peer. Cheap to clone.
+#[derive(Clone)]
 struct Context<M: Machine> {
     id: ServerId,
     start: StartId,
@@ -200,15 +201,6 @@ fn answer(
 ) -> Result<AnnouncementOutcome, StartError> {
     // These tasks are never aborted, so a `JoinError` is a panic. Propagate it.
     joined.unwrap_or_else(|join_error| std::panic::resume_unwind(join_error.into_panic()))
-}
-
-impl<M: Machine> Clone for Context<M> {
-    fn clone(&self) -> Self {
-        let Self { id, start, peer_address, client, access, consensus, failures } = self;
-        let (peer_address, client, access, consensus) =
-            (peer_address.clone(), client.clone(), access.clone(), consensus.clone());
-        Self { id: *id, start: *start, peer_address, client, access, consensus, failures: failures.clone() }
-    }
 }
 
 impl<M: Machine> Context<M> {

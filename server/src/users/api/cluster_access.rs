@@ -19,7 +19,6 @@ use crate::api::admin::{
 use crate::{
     api::{
         caller::{self, UserCaller},
-        status::operation_status,
         wire::time::timestamp,
     },
     context::Server,
@@ -36,8 +35,7 @@ pub(crate) async fn issue(
     call::limit_rate(server, &request)?;
     let role = call::role(server, &request);
     let body = read_request(request)?;
-    let cluster = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned());
-    let cluster = Box::new(cluster.map_err(operation_status)?);
+    let cluster = Box::new(server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned())?);
     let is_administrator = role == UserRole::Admin;
     let bindings_requested = match body.bindings() {
         Bindings::Unspecified => false,
@@ -59,8 +57,7 @@ pub(crate) async fn issue(
         ttl_seconds: body.ttl_seconds,
         binds,
     };
-    let (certificate_pem, end_ms) =
-        cluster_certificate::issue(server, &cluster, params).await.map_err(operation_status)?;
+    let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, params).await?;
     let bindings_problem = match (bindings_requested, binds) {
         (_, true) => Box::pin(kubernetes::bind_users(server, &cluster)).await.err().unwrap_or_default(),
         (true, false) => "in an imported cluster an administrator must run `muster kubeconfig` first".to_owned(),

@@ -124,7 +124,7 @@ impl Scope {
             }
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
-                fleet::api::render(server, (seen, *stale), cluster, (self.role, &self.within)).ok().map(Item::Status)
+                Some(Item::Status(fleet::api::render(server, (seen, *stale), cluster, (self.role, &self.within))))
             }
             Kind::Unspecified => None,
         }

@@ -8,7 +8,7 @@ use muster_state::{command::RecordLostEntries, facts::Preflight};
 use tonic::Status;
 
 use super::{NodeStream, ToAgent, last_hello};
-use crate::{api::status, join::log_position};
+use crate::join::log_position;
 
 /// How long this server may take to catch up with the Raft log position that a connecting agent
 /// last saw.
@@ -42,7 +42,7 @@ pub(super) async fn check_position(stream: &NodeStream, presented: &[u8]) -> Res
     let command = RecordLostEntries { node: node.clone(), issued_ms };
     if is_lost.map_err(|error| Status::unavailable(error.to_string()))? && server.store.read(|it| command.is_new(it)) {
         tracing::error!(%node, index = position.index, "the fleet's data was rolled back: all clusters are paused");
-        server.store.propose(command).await.map_err(status::propose_status)?;
+        server.store.propose(command).await?;
     }
     Ok(())
 }
@@ -59,7 +59,7 @@ pub(super) async fn compare_clock(stream: &NodeStream, agent_unix_ms: u64) -> Re
         && let Some(mut hello) = last_hello(stream)
     {
         hello.preflight.clock_offset_ms = offset_ms;
-        store.propose(hello).await.map_err(status::propose_status)?;
+        store.propose(hello).await?;
     }
     send_position(stream).await
 }
