@@ -7,9 +7,13 @@ use std::{
 
 use muster_kubeadm::{jws, token::BootstrapToken};
 use muster_state::record::{self as state, BootstrapTokenState, LinkCondition, Purpose};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::fixture::{World, node, pkcs10, pki_of, until};
+use crate::{
+    kubernetes::access::{Identity, connect},
+    maintenance::kubernetes::publish,
+};
 
 const PORT: u16 = 17_443;
 
@@ -126,7 +130,7 @@ async fn real_cluster_issues_certificate_only_to_token_holder() {
     })
     .await;
     lab.apply(&node("w1", "True"));
-    let ready = serde_json::json!({ "status": node("w1", "True")["status"] }).to_string();
+    let ready = json!({ "status": node("w1", "True")["status"] }).to_string();
     lab.kubectl(None, &["patch", "node", "w1", "--subresource=status", "--type=merge", "-p", &ready], &Value::Null)
         .unwrap();
     world.has_joined(&id).await;
@@ -168,7 +172,7 @@ async fn check_named_join_command_is_single_use(lab: &Lab, world: &World) {
     let taken = super::join_commands::print(world, Some("w1")).await.map(|_| ()).unwrap_err();
     assert!(taken.to_string().contains("w1"), "{taken}");
     lab.apply(&node("l2", "True"));
-    let ready = serde_json::json!({ "status": node("l2", "True")["status"] }).to_string();
+    let ready = json!({ "status": node("l2", "True")["status"] }).to_string();
     lab.kubectl(None, &["patch", "node", "l2", "--subresource=status", "--type=merge", "-p", &ready], &Value::Null)
         .unwrap();
     let line = super::join_commands::print(world, Some("l2")).await.unwrap();
@@ -179,7 +183,7 @@ async fn check_named_join_command_is_single_use(lab: &Lab, world: &World) {
 /// Checks that the link can use a dry-run deletion to test whether a Secret exists, without
 /// deleting it.
 fn check_dry_run_deletion(lab: &Lab) {
-    let own = serde_json::json!({
+    let own = json!({
         "apiVersion": "v1", "kind": "Secret", "type": "bootstrap.kubernetes.io/token",
         "metadata": { "name": "bootstrap-token-drydry", "namespace": "kube-system" },
         "stringData": {
@@ -264,7 +268,7 @@ fn check_link_permissions(lab: &Lab, world: &World) {
     assert!(!may_public("list", "configmaps") && !may_public("update", "configmaps/cluster-info"));
     assert!(may("create", "secrets") && may("list", "nodes") && may("patch", "nodes") && may("delete", "nodes"));
     let secret = |name: &str, kind: &str, group: &str| {
-        serde_json::json!({
+        json!({
             "apiVersion": "v1", "kind": "Secret", "type": kind,
             "metadata": { "name": name, "namespace": "kube-system" },
             "stringData": {
@@ -306,4 +310,37 @@ fn check_link_permissions(lab: &Lab, world: &World) {
         delete(own).unwrap();
     }
     assert_eq!(world.condition(), Some(LinkCondition::Connected));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs an API server"]
+async fn restart_of_kube_proxy_is_judged_by_the_pods_of_all_pages() {
+    let lab = lab_at(PORT + 10);
+    let world = World::start(&pki(&lab), &format!("127.0.0.1:{}", lab.port)).await;
+    let client = connect(&world.server, &world.cluster(), Identity::Administrator("a test")).await.unwrap();
+    let pod = |name: String, node: &str| {
+        let labels = json!({ "k8s-app": "kube-proxy", "muster/rollout": "r1" });
+        let spec =
+            json!({ "nodeName": node, "serviceAccountName": "proxy", "containers": [{ "name": "c", "image": "i" }] });
+        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": name, "labels": labels }, "spec": spec })
+    };
+    let kubectl =
+        |words: &[&str], input: Value| lab.kubectl(None, &[&["-n", "kube-system"], words].concat(), &input).unwrap();
+    lab.apply(&node("down", "False"));
+    lab.apply(&node("up", "True"));
+    kubectl(&["create", "serviceaccount", "proxy"], Value::Null);
+    let items: Vec<Value> =
+        (0..260).map(|it| pod(format!("first-{it}"), "down")).chain([pod("last".into(), "up")]).collect();
+    kubectl(&["create", "--validate=false", "-f", "-"], json!({ "apiVersion": "v1", "kind": "List", "items": items }));
+    let container = json!({ "name": "c", "image": "i", "imageID": "", "ready": true, "restartCount": 2 });
+    let status = json!({ "status": { "conditions": [{ "type": "Ready", "status": "True" }], "containerStatuses": [container] } });
+    kubectl(&["patch", "pod", "last", "--subresource=status", "--type=merge", "-p", &status.to_string()], Value::Null);
+
+    let set =
+        serde_json::from_value(json!({ "status": { "desiredNumberScheduled": 261, "numberAvailable": 1 } })).unwrap();
+    assert!(publish::are_ready_nodes_updated(&client, "r1", &["down".into()], &set).await.unwrap());
+    assert!(!publish::are_ready_nodes_updated(&client, "r2", &["down".into()], &set).await.unwrap());
+    let crash = publish::crash(&client, "r1").await.unwrap().unwrap();
+    assert!(crash.starts_with("Pod last on up crashed twice"), "{crash}");
+    world.stop().await;
 }

@@ -43,7 +43,7 @@ use crate::kubernetes::{
     access::{self, Identity},
     cluster_change_filter,
     error::LinkError,
-    http_calls::{count, get, list, node_rows, or_empty, raw, send},
+    http_calls::{count, for_each, get, node_rows, or_empty, raw, send},
 };
 
 /// The interval between checks of the ConfigMaps for manual edits.
@@ -360,7 +360,7 @@ async fn nodes_down(client: &Client) -> Result<Vec<String>, LinkError> {
 }
 
 /// Checks whether only the Nodes in `down` lack an updated and available Pod of the DaemonSet `set`.
-async fn are_ready_nodes_updated(
+pub(crate) async fn are_ready_nodes_updated(
     client: &Client,
     run: &str,
     down: &[String],
@@ -369,12 +369,16 @@ async fn are_ready_nodes_updated(
     if down.is_empty() {
         return Ok(false);
     }
-    let pods = list::<Pod>(client, &format!("{PODS}?labelSelector=k8s-app%3Dkube-proxy&limit=100")).await?;
-    let up: Vec<&Pod> = pods.iter().filter(|it| !down.iter().any(|node| pod::node_name(it) == node.as_str())).collect();
+    let (mut pods, mut up, mut updated) = (0, 0, 0);
+    let tally = |it: &Pod| {
+        let is_up = !down.iter().any(|node| pod::node_name(it) == node.as_str());
+        pods += 1;
+        up += u64::from(is_up);
+        updated += u64::from(is_up && pod::label(it, MARKER) == run && pod::has_ready_condition(it));
+    };
+    for_each(client, &format!("{PODS}?labelSelector=k8s-app%3Dkube-proxy"), tally).await?;
     let [desired, _, available] = pod_counts(set);
-    Ok(pods.len() as u64 >= desired
-        && (1..=available).contains(&(up.len() as u64))
-        && up.iter().all(|it| pod::label(it, MARKER) == run && pod::has_ready_condition(it)))
+    Ok(pods >= desired && (1..=available).contains(&up) && updated == up)
 }
 
 /// Returns the numbers of desired, updated and available Pods.
@@ -421,16 +425,19 @@ async fn roll_back_cancelled(client: &Client, server: &Server, id: &ClusterId) -
 }
 
 /// Returns the error of a restarted kube-proxy Pod that has crashed twice, if there is one.
-async fn crash(client: &Client, run: &str) -> Result<Option<String>, LinkError> {
+pub(crate) async fn crash(client: &Client, run: &str) -> Result<Option<String>, LinkError> {
     let selector = format!("k8s-app%3Dkube-proxy,{}%3D{run}", MARKER.replace('/', "%2F"));
-    let pods = list::<Pod>(client, &format!("{PODS}?labelSelector={selector}&limit=100")).await?;
     let has_crashed_twice = |status: &ContainerStatus| {
         count(status.restart_count) + u64::from(status.state.as_ref().is_none_or(|it| it.running.is_none())) >= 2
     };
-    let Some(crashed) = pods.iter().find(|it| pod::container_statuses(it).iter().any(has_crashed_twice)) else {
-        return Ok(None);
+    let mut crashed = None;
+    let find = |it: &Pod| {
+        if pod::container_statuses(it).iter().any(has_crashed_twice) {
+            crashed = Some((claim::word(or_empty(&it.metadata.name)), claim::word(pod::node_name(it))));
+        }
     };
-    let (name, node) = (claim::word(or_empty(&crashed.metadata.name)), claim::word(pod::node_name(crashed)));
+    for_each(client, &format!("{PODS}?labelSelector={selector}"), find).await?;
+    let Some((name, node)) = crashed else { return Ok(None) };
     // The log is unavailable if the API server cannot reach the kubelet.
     let log = raw(client, Method::GET, &format!("{PODS}/{name}/log?tailLines=1&limitBytes=400"), None).await;
     let error = log.map_or_else(|_| "its log is unavailable".to_owned(), |line| line.trim().to_owned());
