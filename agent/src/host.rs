@@ -96,6 +96,14 @@ impl Output {
     pub const fn succeeded(&self) -> bool {
         matches!(self.exit, Exit::Code(Some(0)))
     }
+
+    /// Returns the line that explains a failure: the last one of standard error, or else of standard output.
+    /// The order in which the two pipes were read does not matter.
+    pub(crate) fn error_line(&self) -> Option<&String> {
+        // Before 1.34, kubeadm prints this hint after its error.
+        let lines = self.lines.iter().filter(|it| !it.trim().is_empty() && !it.starts_with("To see the stack trace"));
+        lines.max_by_key(|line| !self.stdout.contains(line))
+    }
 }
 
 /// A directory entry.
@@ -447,4 +455,22 @@ fn copy_tree(host: &dyn Host, from: &str, to: &str, kind: EntryKind) -> io::Resu
 /// Hashes `value` for change detection. Hashes are comparable only within one run of the agent.
 pub fn change_hash(value: &impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Exit, Output};
+
+    #[test]
+    fn error_line_does_not_depend_on_the_order_of_the_pipes() {
+        let (header, error) = ("Content-Length: 335", "curl: (22) The requested URL returned error: 404");
+        for (lines, expected) in [([header, error], error), ([error, header], error), ([header, ""], header)] {
+            let output = Output {
+                exit: Exit::Code(Some(22)),
+                stdout: vec![header.into()],
+                lines: lines.map(String::from).into(),
+            };
+            assert_eq!(output.error_line().unwrap(), expected);
+        }
+    }
 }

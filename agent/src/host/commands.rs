@@ -40,7 +40,7 @@ pub(crate) async fn run_checked(host: &dyn Host, call: Call) -> Result<String, S
     let command = format!("{} {}", call.program, call.arguments.join(" "));
     let why = match host.run(call, &mut |_| {}).await {
         Ok(output) if output.succeeded() => return Ok(output.stdout.join("\n")),
-        Ok(output) => output.lines.last().cloned().unwrap_or_default(),
+        Ok(output) => output.error_line().cloned().unwrap_or_default(),
         Err(error) => error.to_string(),
     };
     Err(format!("`{command}` failed: {why}"))

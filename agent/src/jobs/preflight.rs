@@ -139,7 +139,7 @@ async fn add_details(host: &dyn Host, finding: &mut Finding, requirements: &Requ
         "VersionUnknown" => {
             let arguments = if program == "kubeadm" { KUBEADM_VERSION } else { &["--version"] };
             let printed = match host.run(mk_call(program, arguments), &mut |_| {}).await {
-                Ok(output) => output.lines.last().cloned(),
+                Ok(output) => output.error_line().cloned(),
                 Err(error) => {
                     Some(format!("{error}. It may be built for another architecture, or be on a noexec mount"))
                 }

@@ -58,7 +58,8 @@ pub(crate) async fn kubeadm(
         Exit::Code(code) => {
             let lines: Vec<String> = output.lines.iter().map(|line| scrubber.line(line)).collect();
             let found = diagnose(lines.iter().map(String::as_str));
-            CallOutcome::Failed(found.unwrap_or_else(|| diagnose_unrecognised_exit(code, &lines, phase)))
+            let last = output.error_line().map(|line| scrubber.line(line)).unwrap_or_default();
+            CallOutcome::Failed(found.unwrap_or_else(|| diagnose_unrecognised_exit(code, &last, phase)))
         }
     }
 }
@@ -78,11 +79,8 @@ fn diagnose_timeout(limit: Duration, phase: Option<String>) -> Diagnosis {
     }
 }
 
-fn diagnose_unrecognised_exit(code: Option<i32>, lines: &[String], phase: Option<String>) -> Diagnosis {
+fn diagnose_unrecognised_exit(code: Option<i32>, last: &str, phase: Option<String>) -> Diagnosis {
     let how = code.map_or_else(|| "was killed by a signal".to_owned(), |code| format!("exited with code {code}"));
-    // Before 1.34, kubeadm does not prefix its error, and prints this hint after it.
-    let has_content = |line: &&String| !line.trim().is_empty() && !line.starts_with("To see the stack trace");
-    let last = lines.iter().rfind(has_content).map_or("", String::as_str);
     Diagnosis {
         cause: cause::cause_from_message(last),
         message: format!("kubeadm {how} without a recognised error; last line: {last}"),
@@ -104,7 +102,8 @@ pub(crate) async fn run(host: &dyn Host, call: Call, scrubber: &Scrubber) -> Res
             let mut lines: Vec<_> = output.lines.iter().map(|it| scrubber.foreign_line(it)).collect();
             lines.retain(|line| !line.trim().is_empty() && !line.starts_with("To see the stack trace"));
             let found = diagnose(lines.iter().map(String::as_str)).map(|found| (found.cause, found.message));
-            let (cause, message) = found.unwrap_or_else(|| (Cause::Unknown, lines.pop().unwrap_or_default()));
+            let last = output.error_line().map(|line| scrubber.foreign_line(line)).unwrap_or_default();
+            let (cause, message) = found.unwrap_or((Cause::Unknown, last));
             Err(failed(cause, message))
         }
     }

@@ -71,12 +71,12 @@ pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, repor
     let mut findings: Vec<Finding> = lines.iter().filter_map(|line| finding(line, requirements)).collect();
     if !output.succeeded() && !lines.iter().any(|line| line.contains("[ERROR ")) {
         let found = diagnose(lines.iter().map(String::as_str));
-        let last = lines.iter().rfind(|line| !line.is_empty() && !line.starts_with("To see the stack trace"));
+        let last = output.error_line().map(|line| Scrubber::default().foreign_line(line));
         // The server checks version skew and gives a better hint.
         let fatal = !lines.iter().any(|line| line.contains("this version of kubeadm only supports"));
         let is_known = found.as_ref().is_some_and(|found| found.cause == Cause::ContainerRuntime)
             && report.findings.iter().any(|finding| finding.check.starts_with("ContainerRuntime"));
-        let detail = found.map(|found| found.message).or_else(|| last.cloned()).unwrap_or_default();
+        let detail = found.map(|found| found.message).or(last).unwrap_or_default();
         let detail = if lines.iter().any(|line| line.contains("no default routes found")) {
             "this machine has no default route for its API server: set the node's `address` in the cluster file"
                 .to_owned()
