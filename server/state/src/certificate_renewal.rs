@@ -94,8 +94,10 @@ impl State {
         if matches!(blocker, Some(Blocker::Paused(_))) {
             return blocker;
         }
-        // The job would start the static Pods that a removal has stopped.
-        let is_leaving = node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final);
+        // The job would start the static Pods that a removal has stopped. But a removal that has yet to
+        // stop them may need this etcd member for the quorum.
+        let is_leaving = node.maintenance.removal.as_ref().is_some_and(|removal| removal.is_final)
+            && (node.has_left() || !self.has_expired(node, now_ms));
         let own = why_unable(node, kind).or_else(|| is_leaving.then(msg::node_is_being_removed));
         let is_urgent = self.has_expired(node, now_ms) || overrides.contains(&Override::Forced);
         // Unlike an upgrade, a configuration change renews no certificates, so it must not delay them.

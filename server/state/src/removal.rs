@@ -244,6 +244,10 @@ impl State {
         let Some(node) = self.nodes.get_mut(id) else { return };
         let name = node.placement().map(|place| &place.name);
         self.clusters.get_mut(cluster).into_iter().zip(name).for_each(|(it, name)| _ = it.nodes_to_delete.remove(name));
+        // A machine that was never drained serves Pods again, so its drain needs room in the budget.
+        if node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.drained_ms == 0) {
+            node.stop_cycle(msg::removed_machine_is_running(), self.now_ms);
+        }
         node.queue_removal_drain(self.now_ms);
         self.node_event(true, Reason::MaintenanceWaiting, msg::removed_machine_is_running(), id);
         self.touch_control_planes(cluster);

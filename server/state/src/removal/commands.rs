@@ -264,7 +264,8 @@ impl StartRemoval {
         if self.powered_off.contains(&node.id) {
             (removal.powered_off, removal.stage) = (true, removal.stage.max(RemovalStage::Etcd));
             (own.request, own.failure) = (None, None);
-            own.replace_cycle(Cycle::new(Purpose::Remove, Step::Working, now_ms));
+            let drained_ms = own.cycle.as_ref().filter(|it| !it.is_ending()).map_or(0, |it| it.drained_ms);
+            own.replace_cycle(Cycle { drained_ms, ..Cycle::new(Purpose::Remove, Step::Working, now_ms) });
             // This also frees the control plane lock, if the machine died during a job.
             node.withdraw_jobs(|_| true, msg::node_is_being_removed(), now_ms);
         } else if let Some(cycle) = own.cycle.as_mut().filter(|cycle| cycle.purpose == Purpose::Remove) {

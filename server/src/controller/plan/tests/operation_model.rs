@@ -338,6 +338,29 @@ fn member_of_a_control_plane_that_died_during_its_job_can_be_removed() {
     assert!(!model.is_etcd_member(0), "{}", model.describe());
 }
 
+#[test]
+fn worker_that_was_wrongly_confirmed_to_be_off_needs_room_in_the_budget() {
+    let off = [Op::Inject(WORKER + 1, Fault::PoweredOff), Op::RemovePoweredOff(WORKER + 1), Op::Heal, Op::Settle];
+    let model = run(&[&[Op::Drain(WORKER, Urgency::Normal), Op::Settle], &off[..]].concat());
+    assert_eq!(model.work_of(WORKER + 1), ["requested remove", "removal drain"]);
+}
+
+#[test]
+fn expired_control_plane_is_renewed_if_its_removal_needs_it_for_the_quorum() {
+    let failed = [Op::Inject(0, Fault::FailingJob), Op::Remove(0, Urgency::Normal), Op::Settle];
+    let model =
+        run(&[&failed[..], &[Op::NetworkBoot(1), Op::Age(Some(0), Certificates::Expired), Op::Settle]].concat());
+    assert!(model.has_quorum(), "{}", model.describe());
+}
+
+#[test]
+fn key_that_is_added_during_a_restore_is_rolled_out() {
+    for ticks in 0..10 {
+        let restore = [Op::Snapshot, Op::Inject(2, Fault::PoweredOff), Op::RestoreCluster(0), Op::Tick(ticks)];
+        run(&[&restore[..], &ADD_KEY].concat());
+    }
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);

@@ -266,7 +266,11 @@ impl Model {
     }
 
     fn is_in_maintenance(&self, at: usize) -> bool {
-        let counts = |job: &Job| job.kind != JobKind::InstallOs && !matches!(job.argument(), JobArgument::Restore(_));
+        // A machine that is being installed or is joining serves no Pods yet.
+        let counts = |job: &Job| {
+            !matches!(job.kind, JobKind::InstallOs | JobKind::JoinEtcd)
+                && !matches!(job.argument(), JobArgument::Restore(_))
+        };
         self.memory.nodes[at].awaits_work || self.has_disruptive_job(at, counts)
     }
 

@@ -9,6 +9,10 @@ const ROUNDS: usize = 8;
 /// The time between two looks, which lets the longest backoff of a job expire.
 const ROUND_MS: u64 = 300_000;
 
+fn asks_for_file(node: &Node) -> bool {
+    node.maintenance.failure.as_ref().is_some_and(|why| why.to_string().contains("apply the cluster file again"))
+}
+
 impl Model {
     /// Ends all faults, and checks that all work ends and that the records can be made to match the cluster.
     pub(super) fn recover(mut self) -> Self {
@@ -76,11 +80,16 @@ impl Model {
             let is_held = own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Held);
             all.extend([
                 (own.failure.as_ref().is_some_and(|why| why.to_string().contains("kubectl replace")), Op::Rewrite),
-                (own.failure.is_some() || node.failure.is_some(), Op::Retry(at)),
+                ((own.failure.is_some() && !asks_for_file(node)) || node.failure.is_some(), Op::Retry(at)),
                 (is_held && own.request.is_none() && own.removal.is_none(), Op::Uncordon(at)),
                 (machine.runs_from_memory && self.is_etcd_member(at), Op::RemoveMember(at)),
                 (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
             ]);
+            let state = &self.world.state;
+            for operation in state.pending_operations(node).filter(|it| it.kind.job().is_some()) {
+                let has_failed = state.target_status(operation, node).is_some_and(|(_, has_failed)| has_failed);
+                all.push((has_failed, Op::RetryOperation(operation.number)));
+            }
         }
         // The member of a machine that was forgotten stays in etcd.
         let is_forgotten = |at: &usize| self.node(*at).is_none() && self.is_etcd_member(*at);
@@ -96,6 +105,7 @@ impl Model {
         let is_lost = |it: &&EtcdMember| !self.members().any(|host| host.disk.member.as_ref() == Some(&it.id));
         let has_lost_quorum = 2 * self.world.etcd.iter().filter(is_lost).count() >= self.world.etcd.len();
         let waits_for_file = state.nodes_ahead(cluster).next().is_some()
+            || state.nodes.values().any(asks_for_file)
             || (cluster.maintenance.running().is_none() && state.why_control_planes_wait(cluster).is_some());
         if let Some((restore, RestoreProgress::Blocked(_))) = cluster.restore.as_ref().zip(progress) {
             let snapshot = restore.target.snapshot;
@@ -131,12 +141,15 @@ impl Model {
 
     fn is_idle(&self) -> bool {
         let cluster = self.cluster();
+        // Muster leaves the Node of a forgotten machine as it is, until that machine returns.
+        let is_forgotten =
+            |it: &Machine| it.is_off() && cluster.maintenance.left_cycles.keys().any(|name| name.as_str() == it.name);
         cluster.maintenance.running().is_none()
             && self.world.state.open_operations(&cluster.id).next().is_none()
             && !cluster.restore.as_ref().is_some_and(|it| it.is_running())
             && (0..MACHINES).all(|at| self.work_of(at).is_empty())
             && self.members().all(Machine::is_ready)
             && self.has_quorum()
-            && self.data.cordons.is_empty()
+            && (0..MACHINES).all(|at| !self.is_cordoned(at) || is_forgotten(&self.machines[at]))
     }
 }

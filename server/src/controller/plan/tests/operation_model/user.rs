@@ -15,7 +15,7 @@ use muster_state::{
     command::{
         AcceptEtcdData, AddArtifact, CancelOperation, ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction,
         RecordServer, RecordSnapshotCopies, RemoveEtcdMember, RemoveNode, RenewCertificates, RestoreCluster, RetryNode,
-        StartRemoval, StartRollout, UpdateCluster, WipeDisk,
+        RetryOperation, StartRemoval, StartRollout, UpdateCluster, WipeDisk,
     },
     maintenance::record::Purpose,
     record::ServerUrls,
@@ -75,6 +75,8 @@ pub(super) enum Op {
     Uncordon(usize),
     Skip(usize),
     Retry(usize),
+    /// Retries the operation with this number.
+    RetryOperation(u64),
     /// Approves a machine that has an operating system and no node record.
     Join(usize),
     /// Boots a machine from the network, forgets its node, and approves it again.
@@ -208,6 +210,7 @@ impl Model {
             Op::Uncordon(at) => self.maintain_node(at, NodeAction::Uncordon, Urgency::Normal),
             Op::Skip(at) => self.maintain_node(at, NodeAction::Skip, Urgency::Normal),
             Op::Retry(at) => _ = self.propose(RetryNode { node: self.machines[at].id.clone(), automatic: false }),
+            Op::RetryOperation(operation) => _ = self.propose(RetryOperation { operation, by_administrator: true }),
             Op::Join(at) => self.add_machine(at),
             Op::NetworkBoot(at) => self.boot_from_network(at),
             Op::Wipe(at) => {
