@@ -330,7 +330,12 @@ impl State {
             Condition::new(False, "RolloutCancelled", format!("the rollout of generation {number} was cancelled"))
         } else if outdated.peek().is_some() {
             let mut message = format!("some nodes lack generation {number}");
-            if !record.automatic_blocker.is_empty() {
+            // No automatic rollout follows for such a node.
+            let is_outdated = |(node, _): &(&Node, Message)| cluster.generation_of(node) < number;
+            if let Some((node, why)) = self.left_behind(cluster).into_iter().find(is_outdated) {
+                let message = format!("{message}, because its rollout left {} behind: {why}", node.label());
+                return Condition { since_ms, ..Condition::new(False, "NodesLeftBehind", message).on_nodes(outdated) };
+            } else if !record.automatic_blocker.is_empty() {
                 message = format!("{message}, and their update is blocked: {}", record.automatic_blocker);
             }
             Condition::new(False, "NodesOutdated", message).on_nodes(outdated)

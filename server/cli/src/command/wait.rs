@@ -311,6 +311,7 @@ impl ClusterGoal<'_> {
                 "the rollout was cancelled, so the cluster does not match its cluster file".to_owned(),
                 "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned(),
             ),
+            Some(it) if it.reason == "NodesLeftBehind" => (it.message.clone(), "muster status".to_owned()),
             Some(it) if it.reason == "NodesAhead" => (
                 format!("the backup is older than the cluster: {}", it.message),
                 "apply the current cluster file: muster cluster apply -f FILE".to_owned(),

@@ -205,6 +205,11 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
             "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned()
         }
         (_, "NodesAhead") => "apply the current cluster file: muster cluster apply -f FILE".to_owned(),
+        (_, "NodesLeftBehind") => {
+            "fix those nodes, then: muster cluster apply -f FILE; afterwards, for each that stays \
+             cordoned: muster node uncordon NAME"
+                .to_owned()
+        }
         (_, "Restored") => "apply the cluster file again: muster cluster apply -f FILE".to_owned(),
         _ => format!("muster cluster describe {name} shows what the update waits for"),
     }

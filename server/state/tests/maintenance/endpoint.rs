@@ -88,7 +88,7 @@ fn skipped_worker_and_worker_that_joined_through_the_old_endpoint_catch_up() {
     fleet.world.done(ask(NodeAction::Skip, &id(5)));
     fleet.run();
     fleet.take_jobs();
-    assert_eq!((fleet.cluster().endpoint(), fleet.reason().as_str()), (NEXT, "NodesOutdated"));
+    assert_eq!((fleet.cluster().endpoint(), fleet.reason().as_str()), (NEXT, "NodesLeftBehind"));
     let late = fleet.world.worker(7);
     fleet.world.settle();
     fleet.apply_generation(&late, UpdateKubeconfigs, 3);

@@ -199,6 +199,7 @@ fn drift_is_reported_as_a_problem_but_a_running_rollout_is_not() {
     for (status, reason, seconds, expected) in [
         (False, "RollingOut", 3600, None),
         (False, "RolloutCancelled", 0, Some(Severity::Broken)),
+        (False, "NodesLeftBehind", 0, Some(Severity::Broken)),
         (False, "NodesOutdated", 299, Some(Severity::Notice)),
         (False, "NodesOutdated", 300, Some(Severity::Broken)),
         (Unknown, "NotReported", 299, None),
