@@ -20,8 +20,10 @@ use crate::{
 pub async fn reconcile(server: Server) {
     let watch = server.store.watch(|change| matches!(change, Change::Fleet | Change::Server(_)));
     let mut pacer = Pacer::new("bundles and OS images", &server.artifacts.files, watch);
+    // Raft's membership follows this record later, and its change would not wake the watch.
+    let is_voter = |state: &State| state.servers_with_approval_status(ServerStatus::Voter).any(|it| it.id == server.id);
     loop {
-        if server.store.is_voter() {
+        if server.store.read(is_voter) {
             pacer.record(Box::pin(reconcile_once(&server)).await);
         }
         if !pacer.wait().await {
