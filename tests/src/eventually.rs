@@ -17,6 +17,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// about 30 ms of CPU time.
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 
+thread_local! {
+    /// Whether a wait on this test's thread has timed out. Its processes then print their logs when they end.
+    pub(crate) static HAS_TIMED_OUT: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
+
+fn time_out<T>(what: &str, within: Duration, status: &str) -> Result<T> {
+    HAS_TIMED_OUT.set(true);
+    bail!("{what}: not within {within:?}; last seen: {status}")
+}
+
 /// Polls `probe` until it returns `Ok`. An `Err` from `probe` describes the current status.
 ///
 /// # Errors
@@ -26,7 +36,7 @@ pub fn eventually<T>(what: &str, within: Duration, mut probe: impl FnMut() -> Re
     loop {
         match probe() {
             Ok(value) => return Ok(value),
-            Err(status) if start.elapsed() >= within => bail!("{what}: not within {within:?}; last seen: {status}"),
+            Err(status) if start.elapsed() >= within => return time_out(what, within, &status),
             Err(_) => sleep((start.elapsed() / 4).clamp(POLL_INTERVAL, POLL_INTERVAL_MAX)),
         }
     }
@@ -45,7 +55,7 @@ pub async fn eventually_async<T>(
     loop {
         match probe().await {
             Ok(value) => return Ok(value),
-            Err(status) if start.elapsed() >= within => bail!("{what}: not within {within:?}; last seen: {status}"),
+            Err(status) if start.elapsed() >= within => return time_out(what, within, &status),
             Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }

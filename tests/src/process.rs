@@ -178,7 +178,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        if std::thread::panicking() {
+        if std::thread::panicking() || crate::eventually::HAS_TIMED_OUT.get() {
             eprintln!("--- {} ends with:\n{}", self.log.display(), tail(&self.log));
         }
         let _ = self.kill();
