@@ -55,7 +55,7 @@ pub enum Rule {
     /// The worker is already in maintenance, or fewer than `maxUnavailable` workers of its pool are.
     Concurrency,
     /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
-    /// to be. For a control plane: no other control plane is in a maintenance cycle.
+    /// to be. For a control plane: no other one is in a maintenance cycle, or is restarting.
     Budget,
     /// No control plane is restarting, rebooting or joining etcd. Applies only to control planes.
     Exclusion,

@@ -111,8 +111,10 @@ impl State {
     /// Checks [`Rule::Concurrency`] or [`Rule::Budget`].
     pub(super) fn budget_violation(&self, rule: Rule, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Blocker> {
         let why = if node.is_control_plane() {
-            let is_in_cycle = |it: &&Node| it.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);
-            let other = self.control_planes(&cluster.id).find(is_in_cycle).filter(|_| rule == Rule::Budget)?;
+            let restarting = self.exclusive_job(&cluster.id).map(|job| &job.node).filter(|id| **id != node.id);
+            let is_busy =
+                |it: &&Node| it.maintenance.cycle.as_ref().is_some_and(Cycle::is_active) || restarting == Some(&it.id);
+            let other = self.control_planes(&cluster.id).find(is_busy).filter(|_| rule == Rule::Budget)?;
             msg::control_plane_in_maintenance(&other.label())
         } else {
             let usage = *self.pool_usage(cluster).get(cluster.pool_index(node))?;

@@ -361,6 +361,13 @@ fn key_that_is_added_during_a_restore_is_rolled_out() {
     }
 }
 
+#[test]
+fn late_move_of_a_former_leader_drains_no_control_plane_while_another_restarts() {
+    let planned = [Op::Snapshot, Op::Upgrade(Urgency::Normal), Op::Tick(19), Op::ChangeLeader];
+    run(&[&planned[..], &[Op::Age(Some(1), Certificates::Expired), Op::Tick(3), Op::Deliver(Delivery::InOrder)]]
+        .concat());
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);
