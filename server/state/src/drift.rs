@@ -102,15 +102,19 @@ impl State {
     /// Kubernetes version.
     pub(crate) fn note_report(&mut self, id: &NodeId, new: &Preflight) {
         let now_ms = self.now_ms;
-        let Some(node) = self.nodes.get_mut(id).filter(|node| node.has_joined()) else { return };
-        let Some(old) = &node.preflight else { return };
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        // This includes the last steps of a join, because an agent does not repeat an unchanged report.
+        if lacks_ca(new) {
+            node.drift.settings.changed_ms = now_ms;
+        }
+        let Some(old) = node.preflight.as_ref().filter(|_| node.has_joined()) else { return };
         // An API server's version is first reported after the join, which has applied all settings.
         let is_upgraded = old.api_server_version != new.api_server_version && !old.api_server_version.is_empty();
         let has_changed = is_upgraded
             || new.upgraded_ms > old.upgraded_ms
             || old.kubelet_version != new.kubelet_version
             || old.kubeadm_version != new.kubeadm_version;
-        if has_changed || lacks_ca(new) {
+        if has_changed {
             node.drift.settings.changed_ms = now_ms;
         }
         // A worker's report triggers checks only for that worker.

@@ -368,6 +368,11 @@ fn late_move_of_a_former_leader_drains_no_control_plane_while_another_restarts()
         .concat());
 }
 
+#[test]
+fn ca_that_is_lost_before_a_join_ends_is_repaired() {
+    run(&[Op::Snapshot, Op::NetworkBoot(0), Op::RemoveMember(0), Op::Tick(1), Op::Wipe(0), Op::Tick(9), Op::LoseCa(0)]);
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);
