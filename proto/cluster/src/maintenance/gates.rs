@@ -128,6 +128,7 @@ pub enum Lease {
 pub struct AddonProblem {
     /// A message that names the Pod, DaemonSet or Deployment.
     pub message: String,
-    /// The Node of the failing Pod, if that Pod is the add-on's only problem. Otherwise empty.
+    /// The Node of the failing Pod, if that Pod is the add-on's only problem or its Node is being
+    /// removed. Otherwise empty. The problem does not hold up the maintenance of this Node.
     pub node: String,
 }

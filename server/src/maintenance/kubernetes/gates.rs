@@ -45,8 +45,8 @@ struct AddonPods {
     ready: u64,
     /// The excused Nodes that have an unready Pod of the add-on.
     unready_nodes: BTreeSet<String>,
-    /// Whether one of those Nodes is being removed.
-    is_on_leaving_node: bool,
+    /// One of those Nodes that is being removed. Empty if none is.
+    leaving_node: String,
     /// The first Pod that is not Ready although its Node is Ready.
     problem: Option<AddonProblem>,
 }
@@ -56,7 +56,10 @@ impl AddonPods {
         let node = pod::node_name(object);
         let is_leaving = excused.leaving.iter().any(|name| name == node);
         if excused.not_ready.contains(node) || (is_leaving && !pod::is_ready(object)) {
-            self.is_on_leaving_node |= is_leaving;
+            // Prefer a Node whose drain has yet to begin, because only that needs the gate.
+            if is_leaving && (self.leaving_node.is_empty() || !pod::is_terminating(object)) {
+                node.clone_into(&mut self.leaving_node);
+            }
             self.unready_nodes.insert(node.to_owned());
         } else if pod::is_ready(object) {
             self.ready += 1;
@@ -151,12 +154,14 @@ fn core_dns_problem(deployment: &Deployment, pods: AddonPods) -> Option<AddonPro
     let status = deployment.status.clone().unwrap_or_default();
     let old = count(status.replicas).saturating_sub(count(status.updated_replicas));
     let is_updated = is_observed(&deployment.metadata, status.observed_generation) && old == 0;
-    let is_available = count(status.available_replicas) > 0
-        || pods.is_on_leaving_node
-        || deployment.spec.as_ref().is_some_and(|it| it.replicas == Some(0));
+    let is_available =
+        count(status.available_replicas) > 0 || deployment.spec.as_ref().is_some_and(|it| it.replicas == Some(0));
+    // The removal of this Node moves a replica elsewhere. All other work waits for DNS.
+    let node = if is_updated { pods.leaving_node.clone() } else { String::new() };
     pods.into_problem(is_updated).or_else(|| {
         let why = if is_updated { "has no available replica" } else { "still has replicas of its previous revision" };
-        (!is_updated || !is_available).then(|| problem(&format!("Deployment kube-system/coredns {why}")))
+        (!is_updated || !is_available)
+            .then(|| AddonProblem { message: format!("Deployment kube-system/coredns {why}"), node })
     })
 }
 
@@ -327,11 +332,20 @@ mod tests {
     #[test]
     fn addon_health_checks_ignore_pods_on_a_node_that_is_being_removed() {
         let set = json!({ "status": { "desiredNumberScheduled": 2, "updatedNumberScheduled": 2 } });
-        let dns = json!({ "status": { "replicas": 2, "updatedReplicas": 2 } });
+        let dns = json!({ "status": { "replicas": 2, "updatedReplicas": 2, "availableReplicas": 1 } });
         for (node, is_open) in [("leaving", true), ("b", false)] {
-            let (one, both) = ([mk_pod("a", true), mk_pod(node, false)], [mk_pod(node, false), mk_pod(node, false)]);
+            let one = [mk_pod("a", true), mk_pod(node, false)];
             assert_eq!(kube_proxy_problem(&parse(set.clone()).unwrap(), summary(&one)).is_none(), is_open);
-            assert_eq!(core_dns_problem(&parse(dns.clone()).unwrap(), summary(&both)).is_none(), is_open);
+            assert_eq!(core_dns_problem(&parse(dns.clone()).unwrap(), summary(&one)).is_none(), is_open);
+        }
+    }
+
+    #[test]
+    fn core_dns_without_an_available_replica_admits_only_the_removal_of_a_node_that_has_one() {
+        for (updated, node, exempt) in [(2, "leaving", "leaving"), (1, "leaving", ""), (2, "down", "")] {
+            let dns = json!({ "status": { "replicas": 2, "updatedReplicas": updated } });
+            let found = core_dns_problem(&parse(dns).unwrap(), summary(&[mk_pod(node, false), mk_pod("down", false)]));
+            assert_eq!(found.expect("the gate is closed").node, exempt);
         }
     }
 
