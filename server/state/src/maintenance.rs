@@ -168,12 +168,17 @@ impl Node {
 }
 
 impl Cycle {
+    /// Returns how long the current step has lasted, without suspensions, in milliseconds.
+    fn elapsed_ms(&self, now_ms: u64) -> u64 {
+        self.suspended_ms.unwrap_or(now_ms).saturating_sub(self.step_ms)
+    }
+
     pub(crate) fn is_slow(&self, now_ms: u64) -> bool {
-        self.step == Step::Draining && now_ms.saturating_sub(self.step_ms) >= SLOW_MS
+        self.step == Step::Draining && self.elapsed_ms(now_ms) >= SLOW_MS
     }
 
     pub(crate) fn is_sync_due(&self, now_ms: u64) -> bool {
-        let pause_ms = poll_interval_ms(now_ms.saturating_sub(self.step_ms));
+        let pause_ms = poll_interval_ms(self.elapsed_ms(now_ms));
         (self.step == Step::Draining || self.is_ending()) && now_ms.saturating_sub(self.sync_ms) >= pause_ms
     }
 }

@@ -227,6 +227,7 @@ impl State {
         let last_operation = self.last_operation;
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
+            self.track_drain_suspensions();
             self.settle_operations(request, last_operation);
             if let Some((user, made)) = made {
                 self.record_grants(&user, made);
@@ -279,6 +280,7 @@ impl State {
     pub fn apply_command<V: TypedCommand>(&mut self, now_ms: u64, command: V) -> Result<V::Reply, Refusal> {
         self.now_ms = self.now_ms.max(now_ms);
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
+        self.track_drain_suspensions();
         self.settle_operations(None, self.last_operation);
         self.changes.clear();
         self.requested.clear();

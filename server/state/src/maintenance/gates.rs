@@ -7,7 +7,7 @@
 //! Evictions and control plane restarts never overlap: without a controller manager, evicted Pods
 //! are neither replaced nor removed from EndpointSlices.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::{
     condition::{
@@ -150,9 +150,6 @@ impl State {
         let place = self.nodes.get(&job.node).filter(restarts).and_then(Node::placement);
         let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
         let record = &mut cluster.maintenance;
-        if record.gate.leases.is_empty() {
-            record.gate.closed_ms = job.created_ms;
-        }
         record.gate.restarted_ms = self.now_ms;
         record.gate.leases = [(ControllerManagerReady, None), (SchedulerReady, None)].into();
         // The restart explains the failed syncs, so their backoff would only delay the next node.
@@ -178,32 +175,58 @@ impl State {
         if gate.leases == before {
             return;
         }
-        let (is_renewed, closed_ms) = (gate.leases.is_empty(), gate.closed_ms);
+        let is_renewed = gate.leases.is_empty();
         cluster.maintenance.moved_ms = self.now_ms;
         if is_renewed {
-            self.resume_cycles(id, closed_ms);
+            self.resume_verifications(id);
         }
     }
 
-    /// Resumes the drains and node health checks that have been suspended since `closed_ms`, while
-    /// Muster waited for the controller manager and the scheduler to renew their Leases.
-    fn resume_cycles(&mut self, cluster: &ClusterId, closed_ms: u64) {
+    /// Makes the health checks due that have waited for the controller manager and the scheduler to
+    /// renew their Leases.
+    fn resume_verifications(&mut self, cluster: &ClusterId) {
         let waiting = self.nodes_of(cluster).filter(|node| node.maintenance.cycle.is_some());
         for id in waiting.map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
-            let Some(cycle) = self.nodes.get_mut(&id).and_then(|node| node.maintenance.cycle.as_mut()) else {
-                continue;
-            };
-            match cycle.step {
-                // The suspended time must neither make the drain slow nor count towards its timeout.
-                Step::Draining if !cycle.now => {
-                    cycle.step_ms += self.now_ms.saturating_sub(closed_ms.max(cycle.step_ms))
-                }
-                Step::Verifying => cycle.sync_ms = 0,
-                Step::Draining | Step::Drained | Step::Working | Step::Returning | Step::Uncordoning | Step::Held => {
-                    continue;
+            let cycle = self.nodes.get_mut(&id).and_then(|node| node.maintenance.cycle.as_mut());
+            if let Some(cycle) = cycle.filter(|cycle| cycle.step == Step::Verifying) {
+                cycle.sync_ms = 0;
+                self.changes.push(Change::Node(id));
+            }
+        }
+    }
+
+    /// Stops or restarts the clock of each drain that the current command has suspended or resumed,
+    /// according to [`Self::may_evict`]. Suspended time neither makes a drain slow nor counts towards
+    /// its timeout.
+    pub(crate) fn track_drain_suspensions(&mut self) {
+        let (mut clusters, mut workers) = (BTreeSet::<&ClusterId>::new(), Vec::<&Node>::new());
+        for change in &self.changes {
+            if let Change::Cluster(id) = change {
+                clusters.insert(id);
+            } else if let Change::Node(id) = change
+                && let Some(node) = self.nodes.get(id)
+            {
+                // A control plane's job can suspend the drains of other nodes.
+                match node.placement().filter(|_| node.is_control_plane()) {
+                    Some(place) => _ = clusters.insert(&place.cluster),
+                    None => workers.push(node),
                 }
             }
-            self.changes.push(Change::Node(id));
+        }
+        let toggled = clusters.into_iter().flat_map(|id| self.nodes_of(id)).chain(workers).filter_map(|node| {
+            let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.step == Step::Draining)?;
+            let is_suspended = !self.may_evict(self.clusters.get(&node.placement()?.cluster)?, node, self.now_ms);
+            (is_suspended != cycle.suspended_ms.is_some()).then(|| node.id.clone())
+        });
+        let toggled: BTreeSet<NodeId> = toggled.collect();
+        for id in toggled {
+            if let Some(cycle) = self.nodes.get_mut(&id).and_then(|node| node.maintenance.cycle.as_mut()) {
+                match cycle.suspended_ms.take() {
+                    Some(since_ms) => cycle.step_ms += self.now_ms.saturating_sub(since_ms),
+                    None => cycle.suspended_ms = Some(self.now_ms),
+                }
+                self.changes.push(Change::Node(id));
+            }
         }
     }
 

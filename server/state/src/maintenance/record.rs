@@ -92,10 +92,6 @@ pub enum Restored {
 pub struct ClusterGate {
     /// The end time of the last job that may have restarted a control plane, in Unix milliseconds.
     pub restarted_ms: u64,
-    /// When maintenance began to wait for the controller manager and scheduler Leases, in Unix
-    /// milliseconds. This is the creation time of the first job that may have interrupted their
-    /// renewal.
-    pub closed_ms: u64,
     /// The controller manager and scheduler Leases that must still be renewed after the last
     /// control plane restart. Each value is the Lease as first observed after that restart, for
     /// comparison.
@@ -387,10 +383,12 @@ pub struct Cycle {
     pub began_ms: u64,
     /// When the last Pod was evicted.
     pub drained_ms: u64,
-    /// When the current maintenance step began, in Unix milliseconds. If a control plane restart
-    /// suspends a drain, the suspended time is added, so that it does not count towards the drain
-    /// timeout.
+    /// When the current maintenance step began, in Unix milliseconds. When a suspended drain resumes,
+    /// the suspended time is added.
     pub step_ms: u64,
+    /// Since when the drain may not evict, in Unix milliseconds. `None` unless it is suspended.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub suspended_ms: Option<u64>,
     /// When the leader last tried to drain or uncordon this machine, in Unix milliseconds. Only
     /// tries during the current maintenance step count.
     pub sync_ms: u64,
@@ -463,6 +461,7 @@ impl Cycle {
             began_ms: now_ms,
             drained_ms: 0,
             step_ms: now_ms,
+            suspended_ms: None,
             sync_ms: 0,
             waits_for: Message::default(),
             is_wait_reported: false,
@@ -476,7 +475,7 @@ impl Cycle {
     }
 
     pub(crate) fn enter(&mut self, step: Step, now_ms: u64) {
-        (self.step, self.step_ms, self.sync_ms) = (step, now_ms, 0);
+        (self.step, self.step_ms, self.suspended_ms, self.sync_ms) = (step, now_ms, None, 0);
         (self.waits_for, self.healthy_ms) = (Message::default(), None);
         self.is_wait_reported &= step != Step::Verifying;
         if step == Step::Held {

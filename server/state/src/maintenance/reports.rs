@@ -196,7 +196,7 @@ impl State {
         let Some(left) = left else { return };
         cycle.drained_ms = if left.pods == 0 { now_ms } else { 0 };
         left.daemons.iter().for_each(|daemons| cycle.note_daemons(daemons));
-        let elapsed_ms = now_ms.saturating_sub(cycle.step_ms);
+        let elapsed_ms = cycle.elapsed_ms(now_ms);
         let exceeded = options.timeout.filter(|timeout| timeout.0 > 0 && elapsed_ms >= timeout.as_millis());
         if let Some(timeout) = exceeded.filter(|_| left.pods > 0) {
             let why = msg::drain_timed_out(&timeout.to_string(), &left.waits_for);

@@ -1,6 +1,7 @@
 //! Tests of the health gates and the drain options.
 
 use muster_cluster::maintenance::{gates::DaemonPod, seconds::Seconds};
+use muster_state::command::AcceptEtcdData;
 
 use super::*;
 
@@ -115,6 +116,53 @@ fn control_plane_reboot_waits_briefly_for_a_running_drain_and_then_suspends_that
     fleet.world.now_ms += 10_000;
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.waits()), (vec![id(1), id(4)], vec![]));
+}
+
+fn change_etcd_data(fleet: &mut Fleet) {
+    for uid in ["old", "new"] {
+        let observed = crate::etcd_data::probe(&fleet.world, (uid, "e1", 1_000));
+        fleet.world.done(observed);
+    }
+}
+
+#[test]
+fn time_with_changed_etcd_data_does_not_count_towards_the_drain_timeout() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    fleet.world.done(MaintainNodes { drain: with_timeout(120), ..reboot(&[4]) });
+    fleet.begin_cycle(&id(4));
+    let late = fleet.sync();
+    change_etcd_data(&mut fleet);
+    fleet.world.now_ms += 300_000;
+    fleet.world.done(late);
+    fleet.world.done(AcceptEtcdData { cluster: "c1".into() });
+    for (wait_ms, has_failed) in [(110_000, false), (10_000, true)] {
+        fleet.world.now_ms += wait_ms;
+        fleet.world.done(fleet.sync());
+        assert_eq!(fleet.world.node(&id(4)).maintenance.failure.is_some(), has_failed);
+    }
+}
+
+#[test]
+fn overlapping_suspensions_of_a_drain_are_discounted_once() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    fleet.world.done(reboot(&[4]));
+    let drain = DrainOptions { disable_eviction: Some(true), ..DrainOptions::default() };
+    fleet.world.done(MaintainNodes { drain, ..reboot(&[1]) });
+    fleet.run();
+    fleet.world.now_ms += 30_000;
+    let job = fleet.run_to(&id(1), JobKind::Reboot);
+    let age_ms =
+        |fleet: &Fleet| fleet.world.now_ms - fleet.world.node(&id(4)).maintenance.cycle.as_ref().unwrap().step_ms;
+    let before_ms = age_ms(&fleet);
+    fleet.world.now_ms += 100_000;
+    fleet.execute(&job);
+    change_etcd_data(&mut fleet);
+    fleet.world.now_ms += 100_000;
+    fleet.lease = Some(Lease::NotUsed);
+    fleet.world.done(fleet.sync());
+    fleet.world.now_ms += 100_000;
+    fleet.world.done(AcceptEtcdData { cluster: "c1".into() });
+    assert_eq!(age_ms(&fleet), before_ms);
 }
 
 #[test]
