@@ -74,7 +74,7 @@ fn tokens_to_check(
         // These are still being created or deleted.
         BootstrapTokenState::Minted | BootstrapTokenState::Ending => false,
     };
-    let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster).filter(needs_check);
+    let tokens = state.bootstrap_tokens_of(cluster).filter(needs_check);
     tokens.map(|token| (token.id.clone(), token.state)).collect()
 }
 

@@ -355,7 +355,8 @@ impl State {
             drifted().flat_map(|node| node.local_changes().iter().map(|it| format!("{}: {it}", node.label())));
         let mut all = of_nodes.chain(cluster.configuration.config_map_drift.iter().map(Difference::to_string));
         if let Some(first) = all.next() {
-            let more = all.count();
+            let on_nodes: usize = drifted().map(|node| node.local_changes().len()).sum();
+            let more = on_nodes + cluster.configuration.config_map_drift.len() - 1;
             let message = if more == 0 { first } else { format!("{first}, and {more} more") };
             return Some(Condition::new(True, "LocalChanges", message).on_nodes(drifted().map(Node::label)));
         }

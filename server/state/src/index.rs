@@ -1,20 +1,19 @@
-//! Indexes for enrolment lookups, so that 10,000 machines that boot at once do not each scan all
-//! the others. The indexes are derived from the nodes, are not stored, and are rebuilt when a
-//! snapshot is loaded.
+//! Indexes of the nodes and tokens, so that work on one machine or cluster does not scan the fleet.
+//! The indexes are not stored, and are rebuilt when a snapshot is loaded.
 
 mod removed;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    ClusterId, Digest, IdentifierKind, NodeId, NodeName, Refusal, State,
+    ClusterId, Digest, IdentifierKind, NodeId, NodeName, Refusal, State, TokenId,
     facts::Facts,
     limits,
     message::{Message, ToMessage, msg},
-    record::{ApprovalStatus, Node, RemovedNode, Role},
+    record::{ApprovalStatus, BootstrapToken, EnrolmentToken, Node, Role},
 };
 
-/// Nodes by key, name and hardware.
+/// Nodes by key, name, cluster and hardware, and tokens by cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
     /// Nodes by their current, next and previous keys.
@@ -22,6 +21,8 @@ pub(crate) struct Index {
     /// Nodes and pending machines by their device key.
     device_keys: BTreeMap<Digest, BTreeSet<NodeId>>,
     names: BTreeMap<(ClusterId, NodeName), NodeId>,
+    /// The nodes of each cluster.
+    members: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// The control-plane nodes of each cluster.
     control_planes: BTreeMap<ClusterId, BTreeSet<NodeId>>,
     /// Approved nodes by hardware identifier.
@@ -33,8 +34,49 @@ pub(crate) struct Index {
     machine_ids: BTreeMap<String, BTreeSet<NodeId>>,
     /// The number of pending machines per source network.
     queue: BTreeMap<String, usize>,
-    queued: usize,
+    pending: BTreeSet<NodeId>,
     removed: removed::Removed,
+    pub(crate) bootstrap_tokens: TokenIndex,
+    pub(crate) enrolment_tokens: TokenIndex,
+}
+
+/// The IDs of each cluster's tokens of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TokenIndex(BTreeMap<ClusterId, BTreeSet<TokenId>>);
+
+impl TokenIndex {
+    pub(crate) fn add(&mut self, cluster: &ClusterId, id: &TokenId) {
+        self.0.entry(cluster.clone()).or_default().insert(id.clone());
+    }
+
+    /// Drops the IDs that are no longer in `tokens`.
+    pub(crate) fn prune<T>(&mut self, tokens: &BTreeMap<TokenId, T>) {
+        self.0.values_mut().for_each(|ids| ids.retain(|id| tokens.contains_key(id)));
+        self.0.retain(|_, ids| !ids.is_empty());
+    }
+}
+
+/// Lookups that use the index. Each returns its records ordered by ID.
+impl State {
+    /// Returns the nodes that belong to a cluster.
+    pub fn nodes_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
+        self.index.members.get(cluster).into_iter().flatten().filter_map(|id| self.nodes.get(id))
+    }
+
+    /// Returns the machines that await approval.
+    pub(crate) fn pending_machines(&self) -> impl Iterator<Item = &Node> {
+        self.index.pending.iter().filter_map(|id| self.nodes.get(id))
+    }
+
+    /// Returns the bootstrap tokens of a cluster, including those whose Secrets were deleted.
+    pub fn bootstrap_tokens_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a BootstrapToken> {
+        self.index.bootstrap_tokens.0.get(cluster).into_iter().flatten().filter_map(|id| self.bootstrap_tokens.get(id))
+    }
+
+    /// Returns the enrolment tokens of a cluster, including those that are no longer valid.
+    pub fn enrolment_tokens_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a EnrolmentToken> {
+        self.index.enrolment_tokens.0.get(cluster).into_iter().flatten().filter_map(|id| self.enrolment_tokens.get(id))
+    }
 }
 
 /// Node mutations that keep the index up to date.
@@ -60,6 +102,13 @@ impl State {
         let done = change(node);
         self.index.add(node);
         Ok(done)
+    }
+
+    /// Calls `update` on each node of a cluster. It must not change keys, approval status or facts.
+    pub(crate) fn update_nodes_of(&mut self, cluster: &ClusterId, mut update: impl FnMut(&mut Node)) {
+        for id in self.index.members.get(cluster).into_iter().flatten() {
+            self.nodes.get_mut(id).into_iter().for_each(&mut update);
+        }
     }
 }
 
@@ -136,10 +185,12 @@ fn keys(node: &Node) -> impl Iterator<Item = Digest> {
 }
 
 impl Index {
-    pub(crate) fn of(nodes: &BTreeMap<NodeId, Node>, removed: &BTreeMap<NodeId, RemovedNode>) -> Self {
+    pub(crate) fn of(state: &State) -> Self {
         let mut index = Self::default();
-        nodes.values().for_each(|node| index.add(node));
-        removed.iter().for_each(|(id, removed)| index.add_removed(id, removed));
+        state.nodes.values().for_each(|node| index.add(node));
+        state.removed_nodes.iter().for_each(|(id, removed)| index.add_removed(id, removed));
+        state.bootstrap_tokens.values().for_each(|token| index.bootstrap_tokens.add(&token.cluster, &token.id));
+        state.enrolment_tokens.values().for_each(|token| index.enrolment_tokens.add(&token.cluster, &token.id));
         index
     }
 
@@ -149,10 +200,11 @@ impl Index {
             ApprovalStatus::Denied(_) => return,
             ApprovalStatus::Pending { from, .. } => {
                 *self.queue.entry(network(from)).or_default() += 1;
-                self.queued += 1;
+                self.pending.insert(node.id.clone());
             }
             ApprovalStatus::Admitted(place) => {
                 self.names.insert((place.cluster.clone(), place.name.clone()), node.id.clone());
+                self.members.entry(place.cluster.clone()).or_default().insert(node.id.clone());
                 if !node.facts.machine_id.is_empty() {
                     self.machine_ids.entry(node.facts.machine_id.clone()).or_default().insert(node.id.clone());
                 }
@@ -174,7 +226,7 @@ impl Index {
         match &node.approval_status {
             ApprovalStatus::Denied(_) => return,
             ApprovalStatus::Pending { from, .. } => {
-                self.queued = self.queued.saturating_sub(1);
+                self.pending.remove(&node.id);
                 let from = network(from);
                 let count = self.queue.get(&from).copied().unwrap_or_default();
                 if count > 1 {
@@ -186,12 +238,8 @@ impl Index {
             ApprovalStatus::Admitted(place) => {
                 self.names.remove(&(place.cluster.clone(), place.name.clone()));
                 removed::remove_entry(&mut self.machine_ids, &node.facts.machine_id, &node.id);
-                if let Some(of_cluster) = self.control_planes.get_mut(&place.cluster) {
-                    of_cluster.remove(&node.id);
-                    if of_cluster.is_empty() {
-                        self.control_planes.remove(&place.cluster);
-                    }
-                }
+                removed::remove_entry(&mut self.members, &place.cluster, &node.id);
+                removed::remove_entry(&mut self.control_planes, &place.cluster, &node.id);
             }
         }
         if let Some(device) = node.identity.device_key {
@@ -246,12 +294,13 @@ impl Index {
 
     /// Returns the networks that have reached the limit of pending machines.
     pub(crate) fn full_networks(&self) -> impl Iterator<Item = &str> {
-        let is_full = |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.queued >= limits::PENDING_MAX;
+        let is_full =
+            |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.pending.len() >= limits::PENDING_MAX;
         self.queue.iter().filter(move |(_, count)| is_full(**count)).map(|(network, _)| network.as_str())
     }
 
     /// Returns the number of pending machines in total, and from the network of the given address.
     pub(crate) fn queued(&self, from: &str) -> (usize, usize) {
-        (self.queued, self.queue.get(&network(from)).copied().unwrap_or_default())
+        (self.pending.len(), self.queue.get(&network(from)).copied().unwrap_or_default())
     }
 }

@@ -235,7 +235,10 @@ impl State {
     /// Recomputes the status of the nodes that may be waiting for an install. Call this after a change
     /// to an artifact, to the version of an API server, or to the members of any cluster's etcd.
     pub(crate) fn refresh_installs(&mut self) {
-        let installs = |cluster: &&Cluster| cluster.spec.pools.iter().any(|pool| !crate::is_default(&pool.install));
+        let installs = |cluster: &&Cluster| {
+            cluster.spec.pools.iter().any(|pool| !crate::is_default(&pool.install))
+                && self.nodes_of(&cluster.id).any(|node| node.steps.is_empty())
+        };
         let clusters: Vec<ClusterId> = self.clusters.values().filter(installs).map(|it| it.id.clone()).collect();
         clusters.iter().for_each(|id| self.refresh_cluster(id));
     }
@@ -277,14 +280,17 @@ impl State {
     /// Ends the consents in the pools whose OS image or disk selector the spec `new` changes.
     pub(crate) fn end_outdated_wipe_consents(&mut self, id: &ClusterId, new: &ClusterSpec) {
         let Some(cluster) = self.clusters.get(id) else { return };
-        for node in self.nodes.values_mut() {
-            let Some(place) = node.placement().filter(|place| place.cluster == *id) else { continue };
+        let is_changed = |name: &String| {
             let [old, new] = [&cluster.spec, new]
-                .map(|spec| spec.pool(&place.pool).map(|pool| (&pool.install.os_image, &pool.install.disk)));
-            if old != new {
+                .map(|spec| spec.pool(name).map(|pool| (&pool.install.os_image, &pool.install.disk)));
+            old != new
+        };
+        let pools: Vec<String> = cluster.spec.pools.iter().map(|pool| pool.name.clone()).filter(is_changed).collect();
+        self.update_nodes_of(id, |node| {
+            if node.placement().is_some_and(|place| pools.contains(&place.pool)) {
                 node.end_wipe_consent();
             }
-        }
+        });
     }
 
     /// Passes the consent of the record `former` to the node `id` that replaces it, if both describe

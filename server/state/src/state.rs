@@ -151,7 +151,7 @@ pub struct State {
     /// The keys of `replies`, ordered by age. Rebuilt from `replies`.
     #[serde(skip)]
     pub(crate) replies_by_age: BTreeSet<(u64, String)>,
-    /// Indexes of the nodes, rebuilt from `nodes`.
+    /// Indexes of the nodes and tokens, rebuilt from their records.
     #[serde(skip)]
     pub(crate) index: Index,
     /// The number of events per node, rebuilt from `events`.
@@ -255,7 +255,7 @@ impl State {
     /// Rebuilds the derived indexes, which are not stored.
     pub(crate) fn reindex(&mut self) {
         self.replies_by_age = self.replies.iter().map(|(key, stored)| (stored.at_ms, key.clone())).collect();
-        self.index = Index::of(&self.nodes, &self.removed_nodes);
+        self.index = Index::of(self);
         self.event_budget = crate::event_budget::EventBudget::of(&self.events);
     }
 
@@ -305,11 +305,6 @@ impl State {
     /// Returns the node with the given ID, or [`Refusal::NotFound`].
     pub fn node(&self, id: &NodeId) -> Result<&Node, Refusal> {
         self.nodes.get(id).ok_or_else(|| Refusal::not_found("node", id))
-    }
-
-    /// Returns the nodes that belong to a cluster.
-    pub fn nodes_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
-        self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
     }
 
     /// Returns the control-plane nodes of a cluster that have joined, have a verified key, are not
@@ -375,6 +370,15 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
         let nodes: Vec<NodeId> = self.nodes_of(id).map(|node| node.id.clone()).collect();
         nodes.iter().for_each(|node| self.refresh_node(node));
+    }
+
+    /// Has the leader evaluate the cluster's failed preflight reports again, after its spec has changed.
+    pub(crate) fn reopen_failed_preflights(&mut self, id: &ClusterId) {
+        self.update_nodes_of(id, |node| {
+            if !node.preflight_passed {
+                node.preflight_judged = 0;
+            }
+        });
     }
 
     fn set_phase(&mut self, id: &NodeId, (phase, message): (Phase, Message)) {

@@ -259,7 +259,7 @@ fn warnings(server: &Server, spec: &ClusterSpec, id: Option<&ClusterId>) -> Vec<
 /// Returns a warning if unexpired `kubeadm join` commands still point to the cluster's old
 /// control-plane endpoint.
 fn stale_join_commands_note(state: &State, cluster: &ClusterId) -> Option<String> {
-    let tokens = state.bootstrap_tokens.values().filter(|token| token.cluster == *cluster && token.state.is_wanted());
+    let tokens = state.bootstrap_tokens_of(cluster).filter(|token| token.state.is_wanted());
     let lines = tokens.filter(|token| token.purpose.join_command_name().is_some());
     let names: Vec<&str> = lines.filter_map(|token| Some(token.purpose.join_command_name()?.as_str())).collect();
     (!names.is_empty()).then(|| {

@@ -23,10 +23,8 @@ const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 /// `purpose`. Omits tokens that are deleted or being deleted.
 pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
     let Some(name) = purpose.join_command_name() else { return Vec::new() };
-    let is_one = |token: &&Record| {
-        token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
-    };
-    let ids = |state: &State| state.bootstrap_tokens.values().filter(is_one).map(|token| token.id.clone()).collect();
+    let is_one = |token: &&Record| token.purpose.join_command_name() == Some(name) && token.state.is_wanted();
+    let ids = |state: &State| state.bootstrap_tokens_of(cluster).filter(is_one).map(|token| token.id.clone()).collect();
     server.store.read(ids)
 }
 
@@ -121,15 +119,14 @@ fn unused(
 ) -> Option<TokenId> {
     let now_ms = server.store.now_ms();
     let fits = |token: &&Record| {
-        token.cluster == *cluster
-            && token.purpose == *purpose
+        token.purpose == *purpose
             && (token.is_live(now_ms) || token.state == BootstrapTokenState::Minted)
             && token.differs.is_none()
             && token.requests.is_empty()
             && is_good(token)
     };
     server.store.read(|state| {
-        let tokens = state.bootstrap_tokens.values().filter(fits);
+        let tokens = state.bootstrap_tokens_of(cluster).filter(fits);
         tokens.max_by_key(|token| token.expires_ms).map(|token| token.id.clone())
     })
 }

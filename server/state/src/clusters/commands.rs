@@ -57,6 +57,7 @@ impl DeleteCluster {
         state.clusters.remove(&id);
         state.operations.remove(&id);
         sweep::forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| token.cluster == id);
+        state.index.bootstrap_tokens.prune(&state.bootstrap_tokens);
         // Revoke instead of deleting, so that a machine with such a token gets a specific error.
         let tokens = state.enrolment_tokens.values_mut().filter(|token| token.cluster == id);
         tokens.for_each(|token| token.revoked_ms = token.revoked_ms.or(Some(context.now_ms)));

@@ -194,14 +194,11 @@ impl State {
         };
         let is_forgotten = |node: &&Node| {
             let was = NodeId::from(node.facts.was_node.as_str());
-            node.pending_from().is_some()
-                && !node.facts.was_node.is_empty()
-                && !self.nodes.contains_key(&was)
-                && !self.removed_nodes.contains_key(&was)
+            !node.facts.was_node.is_empty() && !self.nodes.contains_key(&was) && !self.removed_nodes.contains_key(&was)
         };
         let problem = if let Some(node) = self.nodes_of(&cluster.id).find(is_member) {
             msg::node_reports_membership(&node.label())
-        } else if let Some(node) = self.nodes.values().find(is_forgotten) {
+        } else if let Some(node) = self.pending_machines().find(is_forgotten) {
             msg::unknown_former_node(&node.id)
         } else {
             return Ok(());

@@ -57,6 +57,8 @@ impl Sweep {
         }
         forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| is_past_retention(token, now_ms));
         forget_tokens(&mut state.enrolment_tokens, &mut state.changes, |token| is_forgotten(token, now_ms));
+        state.index.bootstrap_tokens.prune(&state.bootstrap_tokens);
+        state.index.enrolment_tokens.prune(&state.enrolment_tokens);
         let stale: Vec<NodeId> = state
             .nodes
             .values()

@@ -107,6 +107,7 @@ impl CreateEnrolmentToken {
             revoked_ms: None,
             misuses: 0,
         };
+        state.index.enrolment_tokens.add(&token.cluster, &token.id);
         state.enrolment_tokens.insert(self.id, token);
         state.changes.push(Change::Other);
     }

@@ -90,8 +90,8 @@ impl State {
     /// is free.
     fn name_conflict(&self, cluster: &Cluster, name: &NodeName) -> Option<Message> {
         let is_for_token = || {
-            let mut for_name = self.enrolment_tokens.values().filter(|it| it.node_name.as_ref() == Some(name));
-            for_name.any(|token| token.cluster == cluster.id && token.approval_status(self.now_ms) == TokenStatus::Live)
+            let mut for_name = self.enrolment_tokens_of(&cluster.id).filter(|it| it.node_name.as_ref() == Some(name));
+            for_name.any(|token| token.approval_status(self.now_ms) == TokenStatus::Live)
         };
         if self.node_named(&cluster.id, name).is_some() {
             Some(msg::name_taken())

@@ -42,7 +42,7 @@ impl State {
     #[must_use]
     pub fn live_node_tokens(&self, cluster: &ClusterId, now_ms: u64) -> BTreeMap<NodeName, Vec<TokenId>> {
         let mut found = BTreeMap::<_, Vec<_>>::new();
-        for token in self.enrolment_tokens.values().filter(|token| token.cluster == *cluster) {
+        for token in self.enrolment_tokens_of(cluster) {
             if let Some(node) = token.node_name.clone().filter(|_| token.approval_status(now_ms) == TokenStatus::Live) {
                 found.entry(node).or_default().push(token.id.clone());
             }

@@ -85,7 +85,8 @@ impl State {
             let (all, same) = self.index.queued(from);
             all >= limits::PENDING_MAX || same >= limits::PENDING_PER_ADDRESS_MAX
         };
-        let mut entries: Vec<&Node> = self.nodes.values().filter(|it| it.pending_from().is_some_and(is_full)).collect();
+        let mut entries: Vec<&Node> =
+            self.pending_machines().filter(|it| it.pending_from().is_some_and(is_full)).collect();
         let under_way = entries.iter().filter(|entry| entry.probed_ms.is_some()).count();
         let is_silent = |entry: &Node| now_ms.saturating_sub(entry.last_seen_ms) >= limits::PROBED_FOR_ROOM_AFTER_MS;
         entries.retain(|entry| entry.may_be_probed() && is_silent(entry));

@@ -427,6 +427,7 @@ impl MintBootstrapToken {
             kubelet_certificates: None,
             requests: Vec::new(),
         };
+        state.index.bootstrap_tokens.add(&token.cluster, &token.id);
         state.bootstrap_tokens.insert(self.id, token);
         state.changes.push(Change::Other);
         Ok(())
@@ -448,9 +449,9 @@ impl MintBootstrapToken {
 /// Revokes earlier join commands for the node name. With two valid tokens, two machines could get
 /// certificates for the same name.
 fn revoke_join_commands_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
-    let earlier = state.bootstrap_tokens.values().filter(|token| {
-        token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
-    });
+    let earlier = state
+        .bootstrap_tokens_of(cluster)
+        .filter(|token| token.purpose.join_command_name() == Some(name) && token.state.is_wanted());
     let earlier: Vec<TokenId> = earlier.map(|token| token.id.clone()).collect();
     earlier.iter().for_each(|id| state.revoke_bootstrap_token(id));
 }

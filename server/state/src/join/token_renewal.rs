@@ -17,8 +17,7 @@ impl State {
         now_ms: u64,
         is_there: impl Fn(&Node) -> bool + 'a,
     ) -> impl Iterator<Item = &'a TokenId> {
-        let live =
-            self.bootstrap_tokens.values().filter(move |token| token.cluster == *cluster && token.is_live(now_ms));
+        let live = self.bootstrap_tokens_of(cluster).filter(move |token| token.is_live(now_ms));
         let due = live.filter(move |token| {
             let left_ms = token.expires_ms.saturating_sub(now_ms);
             let runs_out = left_ms < limits::JOIN_DURATION_MAX_MS.min(token.ttl_ms / 2);

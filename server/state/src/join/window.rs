@@ -12,7 +12,7 @@ impl State {
     /// node is valid.
     #[must_use]
     pub fn is_join_window_open(&self, cluster: &ClusterId, now_ms: u64) -> bool {
-        self.nodes_of(cluster).any(|node| self.reads_certificates(node))
+        self.control_planes(cluster).any(|node| self.reads_certificates(node))
             || self.has_control_plane_join_command(cluster, now_ms)
     }
 
@@ -20,7 +20,7 @@ impl State {
     /// Such a command contains the current certificate key.
     #[must_use]
     pub fn has_control_plane_join_command(&self, cluster: &ClusterId, now_ms: u64) -> bool {
-        let mut tokens = self.bootstrap_tokens.values().filter(|token| token.cluster == *cluster);
+        let mut tokens = self.bootstrap_tokens_of(cluster);
         tokens.any(|token| {
             let is_out = token.state == BootstrapTokenState::Minted || token.is_live(now_ms);
             is_out && token.purpose.join_command_role() == Some(Role::ControlPlane)
@@ -52,7 +52,7 @@ impl State {
         cluster: &'a Cluster,
         state: BootstrapTokenState,
     ) -> impl Iterator<Item = &'a BootstrapToken> {
-        self.bootstrap_tokens.values().filter(move |token| token.cluster == cluster.id && token.state == state)
+        self.bootstrap_tokens_of(&cluster.id).filter(move |token| token.state == state)
     }
 
     /// Returns the bootstrap token for the node's next join attempt, unless the token has been

@@ -138,9 +138,7 @@ impl RecordClusterVersion {
         cluster.drift.settings.changed_ms = state.now_ms;
         let text = msg::version_change_detected(&version, &before);
         state.event(false, Reason::VersionChangeDetected, text, Some(id.clone()), None);
-        let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
-        let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));
-        held.for_each(|node| node.preflight_judged = 0);
+        state.reopen_failed_preflights(&id);
         state.touch_cluster(&id);
         Ok(())
     }

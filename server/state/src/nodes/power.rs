@@ -28,7 +28,7 @@ impl State {
         let version = cluster.health.api_server_versions.get(name.as_str());
         if node.is_some_and(|node| node.attached.is_some()) {
             Some(msg::its_agent_is_connected())
-        } else if let Some(machine) = node.and_then(|node| self.nodes.values().find(|it| is_agent_of(node, it))) {
+        } else if let Some(machine) = node.and_then(|node| self.pending_machines().find(|it| is_agent_of(node, it))) {
             Some(msg::its_agent_awaits_approval(&claim::word(machine.id.as_str())))
         } else if let Some(watched) = member.filter(|it| it.healthy) {
             Some(msg::its_etcd_member_responds(&watched.member.id))

@@ -122,7 +122,7 @@ impl State {
         let (now_ms, why) = (self.now_ms, msg::cluster_is_restored());
         let Some(cluster) = self.clusters.get(id) else { return };
         let old: Vec<NodeId> = self.old_control_planes(cluster).map(|node| node.id.clone()).collect();
-        for node in self.nodes.values_mut().filter(|it| it.placement().is_some_and(|place| place.cluster == *id)) {
+        self.update_nodes_of(id, |node| {
             node.maintenance.request = None;
             // Nothing has changed on a node that Muster has only drained, so it needs no cordon.
             let cycle =
@@ -133,7 +133,7 @@ impl State {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);
                 node.maintenance.cycle = None;
             }
-        }
+        });
         let joining = old.iter().filter(|node| self.nodes.get(*node).is_some_and(|node| !node.has_joined()));
         joining.cloned().collect::<Vec<NodeId>>().iter().for_each(|node| self.forget_join(node));
         let Some(cluster) = self.clusters.get_mut(id) else { return };

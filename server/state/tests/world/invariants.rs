@@ -119,6 +119,7 @@ fn without_volatile_fields(state: &State) -> serde_json::Value {
 pub(crate) fn check(state: &State) {
     check_keys_and_names(state);
     check_tokens(state);
+    check_indexes(state);
     check_bounds(state);
     check_clusters(state);
     servers::check(state);
@@ -256,6 +257,16 @@ fn check_bounds(state: &State) {
     for condition in state.clusters.values().flat_map(|cluster| cluster.health.conditions.values()) {
         assert!(condition.message.len() <= limits::TEXT_MAX && condition.nodes.len() <= limits::CONDITION_NODES_MAX);
         assert!(condition.since_ms <= state.now_ms);
+    }
+}
+
+/// Checks that each lookup by cluster returns what a scan returns, in the same order.
+fn check_indexes(state: &State) {
+    for id in state.clusters.keys() {
+        let nodes = state.nodes.values().filter(|node| node.placement().is_some_and(|place| place.cluster == *id));
+        assert!(state.nodes_of(id).map(|node| &node.id).eq(nodes.map(|node| &node.id)));
+        assert!(state.bootstrap_tokens_of(id).eq(state.bootstrap_tokens.values().filter(|it| it.cluster == *id)));
+        assert!(state.enrolment_tokens_of(id).eq(state.enrolment_tokens.values().filter(|it| it.cluster == *id)));
     }
 }
 

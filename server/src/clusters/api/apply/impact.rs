@@ -48,7 +48,7 @@ fn evictions(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Option<Stri
 /// warning lists those tokens.
 fn tokens(state: &State, cluster: &Cluster, new: &ClusterSpec, now_ms: u64) -> Option<String> {
     let is_removed = |pool: &str| cluster.spec.pool(pool).is_some() && new.pool(pool).is_none();
-    let tokens = state.enrolment_tokens.values().filter(|token| token.cluster == cluster.id && is_removed(&token.pool));
+    let tokens = state.enrolment_tokens_of(&cluster.id).filter(|token| is_removed(&token.pool));
     let live = tokens.filter(|token| token.approval_status(now_ms) == TokenStatus::Live);
     let live: Vec<String> = live.map(|token| format!("{} of pool {}", token.id, token.pool)).collect();
     (!live.is_empty()).then(|| format!("removing a pool invalidates its enrolment tokens: {}", format_names(live)))

@@ -71,6 +71,7 @@ impl CreateCluster {
                 kubelet_certificates: None,
                 requests: Vec::new(),
             };
+            state.index.bootstrap_tokens.add(&record.cluster, &record.id);
             state.bootstrap_tokens.insert(token.clone(), record);
             token
         });

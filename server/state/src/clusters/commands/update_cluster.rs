@@ -109,9 +109,7 @@ impl UpdateCluster {
             let text = msg::cluster_updated(&cluster.spec.name, &cluster.revision);
             state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
             revoke_tokens(state, &id, &gone, context);
-            let held = state.nodes.values_mut().filter(|node| !node.preflight_passed);
-            let held = held.filter(|node| node.placement().is_some_and(|place| place.cluster == id));
-            held.for_each(|node| node.preflight_judged = 0);
+            state.reopen_failed_preflights(&id);
             correct_queue(state);
             state.touch_cluster(&id);
         }

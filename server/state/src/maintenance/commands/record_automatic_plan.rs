@@ -56,8 +56,11 @@ impl RecordAutomaticPlan {
         rollout.start(state, context.now_ms);
         // Only a user's request includes the nodes that a user skipped.
         let new = number(state).unwrap_or_default();
-        let skipped = state.nodes.values_mut().filter(|node| Some(node.maintenance.skipped_in) == last);
-        skipped.for_each(|node| node.maintenance.skipped_in = new);
+        state.update_nodes_of(id, |node| {
+            if Some(node.maintenance.skipped_in) == last {
+                node.maintenance.skipped_in = new;
+            }
+        });
         Ok(())
     }
 }

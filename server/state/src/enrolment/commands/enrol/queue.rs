@@ -21,7 +21,7 @@ pub(super) fn check(state: &State, from: &str) -> Result<(), Refusal> {
 /// Recomputes the cluster, pool and node name suggested for each pending machine, after a cluster
 /// spec has changed.
 pub(crate) fn refresh_suggestions(state: &mut State) {
-    let corrected = state.nodes.values().filter_map(|node| {
+    let corrected = state.pending_machines().filter_map(|node| {
         let ApprovalStatus::Pending { suggested, from, conflict } = &node.approval_status else { return None };
         let suggested =
             token_suggestion(state, node, suggested.as_ref()).or_else(|| suggested_placement(state, &node.facts));

@@ -12,7 +12,7 @@ use crate::{
 /// Checks whether any pending machine can now be re-admitted automatically as the node that it was
 /// before it lost its keys.
 pub(crate) fn is_due(state: &State, now_ms: u64) -> bool {
-    let mut waiting = state.nodes.values().filter(|machine| waits(machine));
+    let mut waiting = state.pending_machines().filter(|machine| waits(machine));
     waiting.any(|machine| {
         device_key::worker_to_readmit(state, machine, now_ms).is_some()
             || former_node_by_token(state, machine, now_ms).is_some()
@@ -22,7 +22,7 @@ pub(crate) fn is_due(state: &State, now_ms: u64) -> bool {
 /// Re-admits each eligible pending machine in place of its former node.
 pub(crate) fn readmit_returning_machines(state: &mut State, now_ms: u64) {
     let waiting: Vec<NodeId> =
-        state.nodes.values().filter(|machine| waits(machine)).map(|machine| machine.id.clone()).collect();
+        state.pending_machines().filter(|machine| waits(machine)).map(|machine| machine.id.clone()).collect();
     for id in waiting {
         // Checked one by one, because a machine admitted earlier in this loop may have taken the
         // place.

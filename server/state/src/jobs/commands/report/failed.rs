@@ -91,7 +91,7 @@ fn is_already_reported_for_pool(state: &State, id: &NodeId) -> bool {
         Some((place.cluster.clone(), place.pool.clone(), failure.step.clone(), failure.message.clone()))
     };
     let Some(own) = state.nodes.get(id).and_then(told) else { return false };
-    state.nodes.values().any(|node| node.id != *id && told(node).as_ref() == Some(&own))
+    state.nodes_of(&own.0).any(|node| node.id != *id && told(node).as_ref() == Some(&own))
 }
 
 /// Returns a warning if a node's join failed after Muster approved the only CSR submitted with its
