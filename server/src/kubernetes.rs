@@ -50,17 +50,5 @@ mod watcher;
 pub use crate::maintenance::kubernetes::preflight::check_upgrade;
 pub use import_survey::survey;
 pub use manifests::bind_users;
-use muster_state::{Change, ClusterId};
 pub use settings::restore_renewals;
 pub use task::run;
-
-/// Returns a watch filter that matches changes to the given cluster's record.
-pub(crate) fn cluster_change_filter(id: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
-    let id = id.clone();
-    move |change| matches!(change, Change::Cluster(changed) if *changed == id)
-}
-
-/// Checks whether a change affects any cluster or node.
-pub(crate) const fn is_cluster_or_node_change(change: &Change) -> bool {
-    matches!(change, Change::Cluster(_) | Change::Node(_))
-}

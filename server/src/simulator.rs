@@ -28,7 +28,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::kubernetes::{error::LinkError, http_calls::text, is_cluster_or_node_change};
+use crate::kubernetes::{error::LinkError, http_calls::text};
 use crate::{
     clusters::manifests,
     context::{ClusterSimulator, Server, SimulatedApi},
@@ -308,7 +308,7 @@ impl Simulator {
     }
 
     fn watch_nodes(&self) -> Body {
-        let start = (self.clone(), self.0.server.store.watch(is_cluster_or_node_change), BTreeMap::new());
+        let start = (self.clone(), self.0.server.store.watch_cluster(&self.0.id), BTreeMap::new());
         Body::from_stream(futures_util::stream::unfold(start, |(simulator, mut watch, sent)| async move {
             loop {
                 let Inner { server, id, .. } = &*simulator.0;

@@ -1,8 +1,9 @@
 //! The state store: the server's interface to the Raft-replicated state. It accepts typed commands
 //! and returns typed replies or refusals.
 
+mod cluster_queue;
 mod journal;
-mod node_watch;
+mod keyed_watch;
 mod quorum_contact;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -12,10 +13,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub(crate) use cluster_queue::{ClusterQueue, DueClusters};
 pub use journal::{Journal, Revision};
-use muster_state::{Change, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
-pub use node_watch::NodeWatch;
-use node_watch::NodeWatches;
+use keyed_watch::{KeyedWatch, KeyedWatches};
+use muster_state::{Change, ClusterId, CommandEnvelope, NodeId, Refusal, Reply, Request, State, TypedCommand};
 use quorum_contact::Confirmed;
 use tokio::sync::watch;
 use tracing::Instrument as _;
@@ -43,7 +44,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub struct StateStore {
     consensus: Consensus<State>,
-    watches: NodeWatches,
+    watches: KeyedWatches,
     confirmed: Confirmed,
     /// The only Raft term in which commands proposed through this handle may be applied. `None`
     /// allows any term.
@@ -89,10 +90,10 @@ impl ProposeError {
 }
 
 impl StateStore {
-    /// Creates the store and spawns the task that notifies node watchers. Requires a Tokio runtime.
+    /// Creates the store and spawns the task that notifies watchers. Requires a Tokio runtime.
     pub fn new(consensus: Consensus<State>) -> Self {
-        let watches = NodeWatches::default();
-        process::spawn(watches.clone().run(consensus.watch(NodeWatches::concerns)));
+        let watches = KeyedWatches::default();
+        process::spawn(watches.clone().run(consensus.watch(KeyedWatches::concerns)));
         Self { consensus, watches, confirmed: Confirmed::default(), fence: None }
     }
 
@@ -181,8 +182,10 @@ impl StateStore {
 
     /// Watches for future changes that match `concerns`. To avoid missing a change, create the
     /// watch before reading the state.
+    ///
+    /// `concerns` runs on every change in the fleet, so do not create such a watch per node or cluster.
     pub fn watch(&self, concerns: impl Fn(&Change) -> bool + Send + 'static) -> Watch {
-        Watch { changes: self.consensus.watch(concerns) }
+        Watch(Subscription::Filtered(self.consensus.watch(concerns)))
     }
 
     /// Waits until `reader` returns `Some`. Evaluates it immediately and after each change that
@@ -195,7 +198,22 @@ impl StateStore {
         concerns: impl Fn(&Change) -> bool + Send + 'static,
         reader: impl Fn(&State) -> Option<T>,
     ) -> Result<T, Stopped> {
-        let mut watch = self.watch(concerns);
+        self.read_until(self.watch(concerns), reader).await
+    }
+
+    /// Waits like [`Self::until`], for a `reader` that depends on one cluster: see [`Self::watch_cluster`].
+    ///
+    /// # Errors
+    /// Returns [`Stopped`] if the server shuts down first.
+    pub async fn until_in_cluster<T>(
+        &self,
+        id: &ClusterId,
+        reader: impl Fn(&State) -> Option<T>,
+    ) -> Result<T, Stopped> {
+        self.read_until(self.watch_cluster(id), reader).await
+    }
+
+    async fn read_until<T>(&self, mut watch: Watch, reader: impl Fn(&State) -> Option<T>) -> Result<T, Stopped> {
         loop {
             if let Some(found) = self.read(&reader) {
                 return Ok(found);
@@ -206,8 +224,19 @@ impl StateStore {
 
     /// Watches for future changes to one node or to any server. To avoid missing a change, create
     /// the watch before reading the state.
-    pub fn watch_node(&self, id: &NodeId) -> NodeWatch {
-        self.watches.watch(id.clone())
+    pub fn watch_node(&self, id: &NodeId) -> Watch {
+        Watch(Subscription::Keyed(self.watches.watch(Change::Node(id.clone()))))
+    }
+
+    /// Watches for future changes to a cluster's record, nodes, bootstrap tokens and operations, and to
+    /// the records of the fleet and its servers.
+    pub fn watch_cluster(&self, id: &ClusterId) -> Watch {
+        Watch(Subscription::Keyed(self.watches.watch(Change::InCluster(id.clone()))))
+    }
+
+    /// Watches for future changes to a cluster's own record.
+    pub fn watch_cluster_record(&self, id: &ClusterId) -> Watch {
+        Watch(Subscription::Keyed(self.watches.watch(Change::Cluster(id.clone()))))
     }
 
     /// Watches for future changes to fleet-wide records, such as CAs, data keys and users. The
@@ -230,9 +259,12 @@ impl Deref for StateStore {
     }
 }
 
-/// A subscription to state changes, created by [`StateStore::watch`].
-pub struct Watch {
-    changes: Changes<State>,
+/// A subscription to state changes.
+pub struct Watch(Subscription);
+
+enum Subscription {
+    Filtered(Changes<State>),
+    Keyed(KeyedWatch),
 }
 
 /// The error returned by a watch when the server is shutting down.
@@ -244,9 +276,14 @@ impl Watch {
     /// Waits until a matching change occurs, or until changes were missed. Multiple changes are
     /// coalesced into one notification.
     pub async fn changed(&mut self) -> Result<(), Stopped> {
-        self.changes.next().await.ok_or(Stopped)?;
-        self.mark_seen();
-        Ok(())
+        match &mut self.0 {
+            Subscription::Keyed(watch) => watch.changed().await,
+            Subscription::Filtered(changes) => {
+                changes.next().await.ok_or(Stopped)?;
+                changes.skip();
+                Ok(())
+            }
+        }
     }
 
     /// Waits for the next change, but at most for `limit`.
@@ -255,10 +292,5 @@ impl Watch {
     /// Returns [`Stopped`] if the server is stopping.
     pub async fn changed_or_elapsed(&mut self, limit: Duration) -> Result<(), Stopped> {
         tokio::time::timeout(limit, self.changed()).await.unwrap_or(Ok(()))
-    }
-
-    /// Discards pending notifications. Read the state after calling this.
-    pub fn mark_seen(&mut self) {
-        self.changes.skip();
     }
 }

@@ -42,11 +42,16 @@ pub struct Changes<M: Machine> {
 impl<M: Machine> Changes<M> {
     /// Waits for the next update. Returns `None` once this server's consensus has stopped.
     pub async fn next(&mut self) -> Option<Update<M>> {
+        if self.missed.load(Ordering::Acquire) { self.try_next() } else { self.updates.recv().await }
+    }
+
+    /// Returns the next update, or `None` if none is queued.
+    pub fn try_next(&mut self) -> Option<Update<M>> {
         if self.missed.load(Ordering::Acquire) {
             self.skip();
             return Some(Update::Resync);
         }
-        self.updates.recv().await
+        self.updates.try_recv().ok()
     }
 
     /// Discards all queued updates. Any state read afterwards includes their changes.

@@ -88,17 +88,22 @@ pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
     if view.sweeps && Sweep::is_due(view.state, view.now_ms) {
         planned.push(PlannedAction::propose(Sweep {}));
     }
-    planned.extend(retries(view));
-    planned.extend(locks::fail_steps_without_lock(view));
-    planned.extend(install::plan(view));
-    planned.extend(preflight::plan(view));
-    for cluster in view.state.clusters.values() {
-        planned.extend(init::plan(view, cluster));
-        planned.extend(join::controller::plan(view, cluster));
-        planned.extend(locks::plan(view, cluster));
-        planned.extend(maintenance::controller::plan(view, cluster));
-        planned.extend(crate::restore::controller::plan(view, cluster));
-    }
+    planned.extend(view.state.clusters.values().flat_map(|cluster| plan_cluster(view, cluster)));
+    planned
+}
+
+/// Returns the actions that are due in one cluster, in order.
+pub(super) fn plan_cluster(view: PlanInput<'_>, cluster: &Cluster) -> Vec<PlannedAction> {
+    let nodes: Vec<&Node> = view.state.nodes_of(&cluster.id).collect();
+    let mut planned: Vec<PlannedAction> = nodes.iter().filter_map(|node| retry(view, node)).collect();
+    planned.extend(view.state.control_planes(&cluster.id).filter_map(|node| locks::fail_step_without_lock(view, node)));
+    planned.extend(nodes.iter().filter_map(|node| install::plan(view, node)));
+    planned.extend(nodes.iter().filter_map(|node| preflight::plan(view, cluster, node)));
+    planned.extend(init::plan(view, cluster));
+    planned.extend(join::controller::plan(view, cluster));
+    planned.extend(locks::plan(view, cluster));
+    planned.extend(maintenance::controller::plan(view, cluster));
+    planned.extend(crate::restore::controller::plan(view, cluster));
     planned
 }
 
@@ -114,13 +119,11 @@ pub fn end_streams_of_lost_servers(state: &State, lost: &BTreeSet<u64>) -> Vec<P
     ended.collect()
 }
 
-fn retries(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
-    view.state.nodes.values().filter_map(move |node| {
-        let due =
-            node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms != 0 && view.now_ms >= failure.retry_at_ms);
-        let ready = due && node.locked.is_none() && node.has_verified_key() && node.has_stopped();
-        ready.then(|| PlannedAction::propose(RetryNode { node: node.id.clone(), automatic: true }))
-    })
+fn retry(view: PlanInput<'_>, node: &Node) -> Option<PlannedAction> {
+    let due =
+        node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms != 0 && view.now_ms >= failure.retry_at_ms);
+    let ready = due && node.locked.is_none() && node.has_verified_key() && node.has_stopped();
+    ready.then(|| PlannedAction::propose(RetryNode { node: node.id.clone(), automatic: true }))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Runs the planner on the leader, after state changes and once per second for timers.
+//! Runs the planner on the leader: for a cluster after it has changed, and for all clusters once per
+//! second, for timers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -6,18 +7,17 @@ use std::{
 };
 
 use muster_state::{
-    Change,
     command::RecordClock,
     record::{Node, Purpose},
 };
 use tokio::task::JoinSet;
 
-use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan};
+use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan, plan_cluster};
 use crate::etcd_backup;
 use crate::{
     context::{OperationError, Server},
     join::mint_token,
-    store::{ProposeError, StateStore},
+    store::{ClusterQueue, DueClusters, ProposeError, StateStore},
 };
 
 /// The interval at which the planner checks for time-based work, such as retries and expired
@@ -33,12 +33,12 @@ const LOST_AFTER: Duration = Duration::from_secs(25);
 /// 1,000 agents connecting.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 /// The minimum pause after a planning pass, as a multiple of the pass's duration. A pass scans
-/// every node and blocks the state machine, which takes milliseconds with 10,000 nodes.
+/// its clusters and blocks the state machine, which takes milliseconds with 10,000 nodes.
 const PAUSE_FACTOR: u32 = 10;
 /// The maximum pause between planning passes while there is nothing to do. [`PAUSE_PER_NODE`] is
 /// added for each node.
 const IDLE_PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The time that each node in the fleet adds to the maximum pause between planning passes.
+/// The time that each node of the planned clusters adds to the maximum pause between planning passes.
 const PAUSE_PER_NODE: Duration = Duration::from_micros(20);
 
 /// Runs the controller loop during each Raft term in which this server is the leader.
@@ -47,18 +47,12 @@ pub async fn run(server: Server) {
 }
 
 async fn run_term(server: Server) {
-    let mut watch = server.store.watch(|change| !matches!(change, Change::Event(_)));
-    let mut swept: Option<Instant> = None;
+    let mut queue = ClusterQueue::new(&server.store, TICK);
     let (mut silent, mut pause) = (BTreeMap::new(), PAUSE_MIN);
     loop {
-        let sweeps = swept.is_none_or(|swept| swept.elapsed() >= TICK);
-        if sweeps {
-            swept = Some(Instant::now());
-        }
-        watch.mark_seen();
-        pause = next_pause(pause, reconcile(&server, sweeps, &mut silent).await);
+        pause = next_pause(pause, reconcile(&server, queue.take(), &mut silent).await);
         let next = Instant::now() + pause;
-        let Ok(()) = watch.changed_or_elapsed(TICK).await else { return };
+        let Ok(()) = queue.wait().await else { return };
         tokio::time::sleep(next.saturating_duration_since(Instant::now()).max(PAUSE_MIN)).await;
     }
 }
@@ -78,10 +72,9 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
     pause.max(PAUSE_MIN).max(took * PAUSE_FACTOR)
 }
 
-/// Runs the planner once and executes the resulting actions. If `sweeps` is set, the periodic
-/// checks, such as expiry, also run. `silent` tracks when this leader first found each server
-/// unresponsive.
-async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Instant>) -> Planning {
+/// Plans the `due` clusters and executes the resulting actions. If all are due, the periodic checks,
+/// such as expiry, also run. `silent` tracks when this leader first found each server unresponsive.
+async fn reconcile(server: &Server, due: DueClusters, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live_servers(&server.store);
     let (started, now_ms, clock_ms) = (Instant::now(), server.store.now_ms(), server.store.clock_ms());
     let (planned, nodes) = server.store.read(|state| {
@@ -90,10 +83,16 @@ async fn reconcile(server: &Server, sweeps: bool, silent: &mut BTreeMap<u64, Ins
             return (vec![PlannedAction::Propose(Box::new(command.into()))], state.nodes.len());
         }
         let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
-        let mut planned = plan(PlanInput { state, now_ms, is_attached, sweeps });
+        let view = PlanInput { state, now_ms, is_attached, sweeps: due == DueClusters::All };
         let missed = state.servers.keys().filter(|id| !live.contains(id));
         *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(started))).collect();
-        if sweeps && !silent.is_empty() {
+        if let DueClusters::Only(ids) = &due {
+            let clusters = ids.iter().filter_map(|id| state.clusters.get(id));
+            let planned: Vec<PlannedAction> = clusters.flat_map(|cluster| plan_cluster(view, cluster)).collect();
+            return (planned, ids.iter().flat_map(|id| state.nodes_of(id)).count());
+        }
+        let mut planned = plan(view);
+        if !silent.is_empty() {
             let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
             planned.extend(end_streams_of_lost_servers(state, &lost.map(|(id, _)| *id).collect()));
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use muster_state::{
-    Change, ClusterId, NodeId, NodeName, Refusal, State,
+    ClusterId, NodeId, NodeName, Refusal, State,
     command::BeginSnapshot,
     etcd_backup::COPIES,
     record::{Cluster, Snapshot, SnapshotKey},
@@ -155,7 +155,7 @@ async fn until<T>(
         // `now_ms` takes the state lock, so calling it inside `check` could deadlock.
         let now_ms = server.store.now_ms();
         let check = |state: &State| state.cluster(id).map(|cluster| check(state, cluster, now_ms)).transpose();
-        let found = server.store.until(|change| matches!(change, Change::Cluster(_)), &check);
+        let found = server.store.until_in_cluster(id, &check);
         if let Ok(found) = timeout(POLL_INTERVAL, found).await {
             let found = found.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
             return Ok(found.map_err(ProposeError::Refused)?);

@@ -46,7 +46,7 @@ enum CertsAction {
 
 /// Reconciles the `kubeadm-certs` Secret until an error occurs.
 pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
-    let mut watch = server.store.watch(|_| true);
+    let mut watch = server.store.watch_cluster(cluster);
     loop {
         let now_ms = server.store.now_ms();
         let found = server

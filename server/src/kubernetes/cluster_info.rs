@@ -13,7 +13,6 @@ use muster_state::{
 };
 
 use super::{
-    cluster_change_filter,
     error::{LinkError, optional},
     http_calls::raw,
     settings,
@@ -79,7 +78,7 @@ fn is_to_be_closed(state: &State, id: &ClusterId) -> bool {
 }
 
 async fn until_close_requested(server: &Server, id: &ClusterId) -> Result<(), LinkError> {
-    Ok(server.store.until(cluster_change_filter(id), |state| is_to_be_closed(state, id).then_some(())).await?)
+    Ok(server.store.until_in_cluster(id, |state| is_to_be_closed(state, id).then_some(())).await?)
 }
 
 async fn is_public(anonymous: &Client) -> Result<bool, LinkError> {

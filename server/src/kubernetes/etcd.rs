@@ -21,7 +21,7 @@ use muster_state::{
 
 use self::client::EtcdError;
 pub(crate) use self::observer::{Observed, Observer};
-use super::{cluster_change_filter, etcd_data, health, task::Shared};
+use super::{etcd_data, health, task::Shared};
 use crate::{context::Server, store::ProposeError};
 
 /// The interval between etcd checks while a node is joining etcd or a member is being removed.
@@ -36,7 +36,7 @@ const REMOVAL_TIMEOUT_MS: u64 = 5 * 60 * 1000;
 /// Monitors the etcd of one cluster until the future is dropped.
 pub(super) async fn monitor(shared: &Shared) {
     let Shared { server, id, .. } = shared;
-    let mut watch = server.store.watch(cluster_change_filter(id));
+    let mut watch = server.store.watch_cluster_record(id);
     let mut watcher = Watcher { server, id, observer: Observer::new(server, id), failures: 0 };
     loop {
         let after = server.store.read(|state| state.last_event);

@@ -27,7 +27,7 @@ use tokio::time::sleep;
 
 pub(crate) use self::components::read_leases;
 use self::{api_servers::ApiServers, components::Components};
-use super::{cluster_change_filter, etcd::Observed, nodes::Nodes, task::Shared};
+use super::{etcd::Observed, nodes::Nodes, task::Shared};
 use crate::{maintenance::cluster_version, store::Watch};
 
 /// The minimum interval between probes, however often the cluster's record changes.
@@ -59,7 +59,7 @@ pub(super) async fn wait_for_next_probe(interval: Duration, watch: &mut Watch) {
 pub(super) async fn monitor(shared: &Shared) {
     let store = &shared.server.store;
     let (mut servers, mut components) = (ApiServers::default(), Components::default());
-    let mut watch = store.watch(cluster_change_filter(&shared.id));
+    let mut watch = store.watch_cluster_record(&shared.id);
     // The link usually connects within this time, so that the first probe can use it.
     let _ = tokio::time::timeout(MIN_INTERVAL, async {
         while shared.nodes.lock().current().is_none() {

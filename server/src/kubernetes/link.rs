@@ -24,7 +24,7 @@ use super::{
     error::LinkError,
     etcd_data::{self, HighestRevision},
     http_calls::{Readiness, readiness},
-    is_cluster_or_node_change, manifests,
+    manifests,
     nodes::{self, NodeWatch},
     rbac_install,
     route::Destination,
@@ -120,7 +120,7 @@ fn read<T>(shared: &Shared, value: fn(&State, &Cluster) -> T) -> Option<T> {
 /// `known`.
 async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&State, &Cluster) -> T) {
     let differs = |state: &State| (state.clusters.get(&shared.id).map(|it| value(state, it)) != known).then_some(());
-    if shared.server.store.until(is_cluster_or_node_change, differs).await.is_err() {
+    if shared.server.store.until_in_cluster(&shared.id, differs).await.is_err() {
         // The server is stopping, which will drop this future.
         std::future::pending::<()>().await;
     }

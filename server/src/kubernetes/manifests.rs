@@ -16,7 +16,6 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{
     access::{Identity, connect},
-    cluster_change_filter,
     error::{LinkError, optional},
     http_calls::object,
     rbac_install::put,
@@ -40,7 +39,7 @@ pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
     };
     let mut failures = 0;
     loop {
-        let (revision, cluster) = server.store.until(cluster_change_filter(id), due).await?;
+        let (revision, cluster) = server.store.until_in_cluster(id, due).await?;
         let problem = Box::pin(apply_manifests(server, &cluster)).await.err();
         failures = if problem.is_some() { failures + 1 } else { 0 };
         let applied = Applied::Manifests { revision, problem };
@@ -49,7 +48,7 @@ pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
             // Corrected manifests do not wait for the backoff.
             let is_replaced = |state: &State| due(state).is_none_or(|(next, _)| next != revision).then_some(());
             let backoff = Duration::from_millis(backoff_ms(failures));
-            let _ = timeout(backoff, server.store.until(cluster_change_filter(id), is_replaced)).await;
+            let _ = timeout(backoff, server.store.until_in_cluster(id, is_replaced)).await;
         }
     }
 }

@@ -9,7 +9,6 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::{
-    cluster_change_filter,
     error::LinkError,
     http_calls::{get, send},
 };
@@ -29,7 +28,7 @@ pub(super) async fn reconcile(client: &Client, store: &StateStore, id: &ClusterI
             let names = &state.clusters.get(id).filter(|cluster| !cluster.has_changed_data())?.nodes_to_delete;
             (!names.is_empty()).then(|| names.iter().take(BATCH_MAX).cloned().collect::<Vec<_>>())
         };
-        let Ok(names) = store.until(cluster_change_filter(id), due).await else {
+        let Ok(names) = store.until_in_cluster(id, due).await else {
             // The server is stopping, which will drop this future.
             return std::future::pending().await;
         };

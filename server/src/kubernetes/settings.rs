@@ -22,7 +22,7 @@ use zeroize::Zeroizing;
 
 use super::{
     access::{Identity, connect},
-    cluster_change_filter, cluster_info,
+    cluster_info,
     error::{LinkError, optional},
     http_calls::{find, get, or_empty, parse, raw, since_epoch},
     manifests,
@@ -48,7 +48,7 @@ const RECENTLY_CREATED_MS: u64 = 3600 * 1000;
 /// every 30 seconds whether kubeadm's CSR auto-approval bindings have been recreated.
 pub(super) async fn run(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let (store, mut next_check) = (&server.store, Instant::now() + INTERVAL);
-    let mut watch = store.watch(cluster_change_filter(id));
+    let mut watch = store.watch_cluster_record(id);
     loop {
         let started_ms = store.now_ms();
         let due = store.read(|state| {

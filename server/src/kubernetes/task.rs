@@ -1,17 +1,20 @@
 //! Runs one task per initialised cluster, only on the leader and only during its term.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
 use kube::Client;
-use muster_state::{Change, ClusterId};
+use muster_state::ClusterId;
 use parking_lot::Mutex;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::{etcd, health, link, nodes::NodeCache};
-use crate::context::Server;
+use crate::{
+    context::Server,
+    store::{ClusterQueue, DueClusters},
+};
 
 /// The interval between checks for clusters that need a task. Watching state changes is not enough,
 /// because a server may receive its data keys after becoming leader.
@@ -63,25 +66,25 @@ pub async fn run(server: Server) {
 /// Runs one task per initialised cluster for one Raft term. Dropping this future aborts all tasks.
 /// If `is_stale` is true, each task first marks its cluster's conditions as stale.
 async fn run_term(server: Server, is_stale: bool) {
-    let mut watch = server.store.watch(|change| matches!(change, Change::Cluster(_)));
+    let mut queue = ClusterQueue::new(&server.store, POLL_INTERVAL);
     let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<ClusterId, AbortHandle>::new());
     loop {
-        let wanted: Vec<ClusterId> = server.store.read(|state| {
-            let clusters = state.clusters.values().filter(|cluster| cluster.initialised);
-            clusters.filter(|_| server.keys().is_ok()).map(|cluster| cluster.id.clone()).collect()
-        });
-        running.retain(|id, task| {
-            let keep = wanted.contains(id) && !task.is_finished();
-            if !keep {
-                task.abort();
+        let due: BTreeSet<ClusterId> = match queue.take() {
+            DueClusters::All => {
+                server.store.read(|state| state.clusters.keys().chain(running.keys()).cloned().collect())
             }
-            keep
-        });
-        for id in wanted {
-            running.entry(id.clone()).or_insert_with(|| tasks.spawn(run_cluster(server.clone(), id, is_stale)));
+            DueClusters::Only(changed) => changed,
+        };
+        for id in due {
+            let is_initialised = server.store.read(|state| state.clusters.get(&id).is_some_and(|it| it.initialised));
+            if !is_initialised || server.keys().is_err() {
+                running.remove(&id).iter().for_each(AbortHandle::abort);
+            } else if running.get(&id).is_none_or(AbortHandle::is_finished) {
+                running.insert(id.clone(), tasks.spawn(run_cluster(server.clone(), id, is_stale)));
+            }
         }
         while tasks.try_join_next().is_some() {}
-        let Ok(()) = watch.changed_or_elapsed(POLL_INTERVAL).await else { return };
+        let Ok(()) = queue.wait().await else { return };
     }
 }
 

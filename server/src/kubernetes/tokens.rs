@@ -38,7 +38,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Creates, renews and deletes bootstrap token Secrets until an error occurs.
 pub(crate) async fn reconcile(client: Client, server: &Server, cluster: &ClusterId) -> Result<Infallible, LinkError> {
-    let (mut watch, mut unsigned) = (server.store.watch(|_| true), Unsigned::default());
+    let (mut watch, mut unsigned) = (server.store.watch_cluster(cluster), Unsigned::default());
     let mut last_checked = Instant::now();
     loop {
         if last_checked.elapsed() >= POLL_INTERVAL {

@@ -12,7 +12,7 @@ use muster_cluster::{
 };
 use muster_kubeadm::cluster_spec::kubelet_fields;
 use muster_state::{
-    Change, ClusterId, JobId, State,
+    ClusterId, JobId, State,
     command::CheckUpdate,
     record::{Job, JobState, Node},
 };
@@ -60,9 +60,8 @@ pub(crate) async fn run(
     let all_ended = |state: &State| {
         state.nodes_of(cluster).flat_map(Node::open_jobs).all(|job| !started.contains(&job.id)).then_some(())
     };
-    let is_of_node = |change: &Change| matches!(change, Change::Node(_));
     // After a timeout or a shutdown, the missing results are reported as such.
-    let _ = timeout(ANSWER_TIMEOUT, server.store.until(is_of_node, all_ended)).await;
+    let _ = timeout(ANSWER_TIMEOUT, server.store.until_in_cluster(cluster, all_ended)).await;
     let mut results = Results::default();
     server.store.read(|state| {
         let Some(record) = state.clusters.get(cluster) else { return };

@@ -19,13 +19,13 @@ use muster_state::{
     command::{RecordDrain, RecordInspection},
     maintenance::MaintenancePlan,
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::context::Server;
-use crate::kubernetes::{cluster_change_filter, error::LinkError, etcd::Observer};
+use crate::kubernetes::{error::LinkError, etcd::Observer};
 
-/// The polling interval during maintenance. Planning reads every node, so it does not run on every
-/// state change.
+/// The minimum interval between plans. Planning reads every node of the cluster, so one plan covers a
+/// burst of changes.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// The polling interval outside maintenance, which detects machines that newly need a reboot.
 const IDLE_INTERVAL: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 /// cannot be committed to the Raft log.
 pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let store = &server.store;
-    let (mut watch, mut etcd) = (store.watch(cluster_change_filter(id)), Observer::new(server, id));
+    let (mut watch, mut etcd) = (store.watch_cluster(id), Observer::new(server, id));
     let mut next_plan = Instant::now();
     loop {
         if Instant::now() >= next_plan {
@@ -44,13 +44,15 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
         let started_ms = store.now_ms();
         let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;
-            let MaintenancePlan { nodes, plan, .. } = state.plan_maintenance(cluster, started_ms)?;
+            let planned = state.plan_maintenance(cluster, started_ms)?;
+            let next_poll = Instant::now() + Duration::from_millis(planned.next_poll_in_ms(cluster, started_ms));
+            let MaintenancePlan { nodes, plan, .. } = planned;
             let key_check = plan.key_check.map(|at| nodes[at].id.clone());
             let leaving = nodes.iter().filter(|node| node.maintenance.removal.is_some()).map(|node| node.label());
             let sync = plan.sync.then(|| (state.node_sync(cluster, started_ms), leaving.collect::<Vec<String>>()));
-            Some((sync, plan.inspection, key_check))
+            Some((sync, plan.inspection, key_check, next_poll))
         });
-        let Some((sync, inspects, key_check)) = due else {
+        let Some((sync, inspects, key_check, next_poll)) = due else {
             etcd = Observer::new(server, id);
             let _ = timeout(IDLE_INTERVAL, watch.changed()).await;
             sleep(BUSY_INTERVAL).await;
@@ -69,5 +71,6 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             Box::pin(encryption::check_update(server, id, node)).await?;
         }
         sleep(BUSY_INTERVAL).await;
+        let _ = timeout_at(next_poll, watch.changed()).await;
     }
 }

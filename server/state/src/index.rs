@@ -6,7 +6,7 @@ mod removed;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
-    ClusterId, Digest, IdentifierKind, NodeId, NodeName, Refusal, State, TokenId,
+    Change, ClusterId, Digest, IdentifierKind, NodeId, NodeName, Refusal, State, TokenId,
     facts::Facts,
     limits,
     message::{Message, ToMessage, msg},
@@ -91,6 +91,7 @@ impl State {
     pub(crate) fn take_node(&mut self, id: &NodeId) -> Option<Node> {
         let node = self.nodes.remove(id)?;
         self.index.remove(&node);
+        self.changes.extend(node.placement().map(|place| Change::InCluster(place.cluster.clone())));
         self.left_certified_until_ms = self.left_certified_until_ms.max(node.identity.certified_until_ms());
         Some(node)
     }

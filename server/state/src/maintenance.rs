@@ -91,6 +91,16 @@ impl MaintenancePlan<'_> {
         self.plan.waits.iter().copied().find(stops)
     }
 
+    /// Returns the time after which a sync or an inspection can become due without a change of the
+    /// state, in milliseconds. It is at most the shortest polling interval.
+    pub fn next_poll_in_ms(&self, cluster: &Cluster, now_ms: u64) -> u64 {
+        let record = &cluster.maintenance;
+        let of_nodes = self.nodes.iter().filter_map(|node| node.maintenance.cycle.as_ref()).map(|cycle| cycle.sync_ms);
+        let last_polls = of_nodes.chain([record.sync_ms, record.inspection_ms.saturating_add(1)]);
+        let due = last_polls.map(|at_ms| at_ms.saturating_add(FAST_POLL_INTERVAL_MS)).chain([record.retry_at_ms]);
+        due.filter(|at_ms| *at_ms > now_ms).map(|at_ms| at_ms - now_ms).fold(FAST_POLL_INTERVAL_MS, u64::min)
+    }
+
     /// Checks whether maintenance is expected to progress soon, as opposed to being paused or
     /// waiting for a maintenance window.
     pub fn expects_progress(&self) -> bool {

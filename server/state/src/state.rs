@@ -40,16 +40,26 @@ pub enum Change {
     Node(NodeId),
     /// A cluster's record changed.
     Cluster(ClusterId),
+    /// Something that belongs to a cluster changed: its record, or one of its nodes, bootstrap tokens
+    /// or operations. [`State::apply`] adds it to the other changes of the cluster and its nodes.
+    InCluster(ClusterId),
     /// A server's record, or the data keys that it holds, changed.
     Server(u64),
     /// An event was added.
     Event(u64),
-    /// The fleet's record, its data keys, its artifacts or the servers' state hashes changed.
+    /// The fleet's record, its data keys, its artifacts, its clock or the servers' state hashes changed.
     Fleet,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
-    /// Another record changed, such as a token or a lock, so the controller must reconcile.
+    /// Another record changed, such as an enrolment token. No controller depends on it.
     Other,
+}
+
+impl Change {
+    /// Checks whether the change can affect any cluster, without a [`Change::InCluster`].
+    pub const fn affects_all_clusters(&self) -> bool {
+        matches!(self, Self::Fleet | Self::Server(_))
+    }
 }
 
 /// The outcome of one command.
@@ -189,7 +199,21 @@ impl State {
         };
         self.requested.clear();
         self.notify_virtual_ip_peers();
-        Applied { reply, changes: std::mem::take(&mut self.changes) }
+        Applied { reply, changes: self.take_changes() }
+    }
+
+    /// Returns the current command's changes, with one [`Change::InCluster`] per affected cluster.
+    fn take_changes(&mut self) -> Vec<Change> {
+        let mut changes = std::mem::take(&mut self.changes);
+        let clusters = changes.iter().filter_map(|change| match change {
+            Change::Cluster(id) | Change::InCluster(id) => Some(id.clone()),
+            Change::Node(id) => Some(self.nodes.get(id)?.placement()?.cluster.clone()),
+            Change::Server(_) | Change::Event(_) | Change::Fleet | Change::TokenGone(_) | Change::Other => None,
+        });
+        let clusters: BTreeSet<ClusterId> = clusters.collect();
+        changes.retain(|change| !matches!(change, Change::InCluster(_)));
+        changes.extend(clusters.into_iter().map(Change::InCluster));
+        changes
     }
 
     /// Checks whether a command of `request` has already succeeded.
@@ -331,6 +355,7 @@ impl State {
             return self.changes.extend(node.map(Change::Node));
         };
         self.last_event = sequence;
+        self.changes.extend(event.cluster.clone().map(Change::InCluster));
         self.events.push_back(event);
         while self.events.len() > limits::EVENTS_MAX {
             self.events.pop_front().inspect(|oldest| self.event_budget.release(oldest));
@@ -425,7 +450,7 @@ impl State {
                 BootstrapTokenState::Minted | BootstrapTokenState::Present => BootstrapTokenState::Ending,
                 ended @ (BootstrapTokenState::Ending | BootstrapTokenState::Deleted) => ended,
             };
-            self.changes.push(Change::Other);
+            self.changes.push(Change::InCluster(token.cluster.clone()));
             // The node's status message mentioned this token.
             shown.iter().for_each(|node| self.refresh_node(node));
         }

@@ -234,7 +234,12 @@ impl State {
         let changed = self.changes.iter().filter_map(|change| match change {
             Change::Cluster(id) => Some(id),
             Change::Node(id) => Some(&self.nodes.get(id).filter(|it| it.is_control_plane())?.placement()?.cluster),
-            Change::Server(_) | Change::Event(_) | Change::Fleet | Change::TokenGone(_) | Change::Other => None,
+            Change::InCluster(_)
+            | Change::Server(_)
+            | Change::Event(_)
+            | Change::Fleet
+            | Change::TokenGone(_)
+            | Change::Other => None,
         });
         let changed: BTreeSet<&ClusterId> = changed.collect();
         let is_affected = |id: &&ClusterId| {

@@ -73,15 +73,11 @@ fn needs_lock(node: &Node) -> bool {
     step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
 }
 
-/// Fails each running join step whose lock was force-released by a user. The step cannot continue
+/// Fails a running join step whose lock was force-released by a user. The step cannot continue
 /// without the lock, so the node must retry its join.
-pub(crate) fn fail_steps_without_lock(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
-    // Only control planes hold locks.
-    let control_planes = view.state.clusters.keys().flat_map(|cluster| view.state.control_planes(cluster));
-    control_planes.filter(|node| node.locked.is_none() && node.has_verified_key()).filter_map(move |node| {
-        let step = node.current_step().filter(|step| step.state == JobState::Running)?;
-        let why = "nothing, since it was disconnected when its lock was freed; the join is retried when it reconnects";
-        (!view.state.may_run(node, step.kind))
-            .then(|| PlannedAction::fail_job(step, node.attempt, Cause::Interrupted, why))
-    })
+pub(crate) fn fail_step_without_lock(view: PlanInput<'_>, node: &Node) -> Option<PlannedAction> {
+    let step = node.current_step().filter(|step| step.state == JobState::Running)?;
+    let why = "nothing, since it was disconnected when its lock was freed; the join is retried when it reconnects";
+    (node.locked.is_none() && node.has_verified_key() && !view.state.may_run(node, step.kind))
+        .then(|| PlannedAction::fail_job(step, node.attempt, Cause::Interrupted, why))
 }

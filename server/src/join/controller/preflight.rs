@@ -12,21 +12,14 @@ use muster_state::{
 use crate::controller::plan::{PlanInput, PlannedAction};
 use crate::join::preflight::{address_problem, problem};
 
-pub(crate) fn plan(view: PlanInput<'_>) -> impl Iterator<Item = PlannedAction> {
-    view.state.nodes.values().filter_map(move |node| {
-        let report = node.preflight.as_ref().filter(|_| node.preflight_judged != node.preflight_revision)?;
-        let cluster = view.state.clusters.get(&node.placement()?.cluster)?;
-        let waits = node.locked.is_none() && node.steps.is_empty() && node.failure.is_none();
-        let waits = waits && !view.state.is_installing(node);
-        // The agent sends another report as soon as it has the requirements.
-        (waits && report.finding(NOT_CHECKED).is_none()).then(|| {
-            let problem = join_problem(view, cluster, node, report);
-            PlannedAction::propose(EvaluatePreflight {
-                node: node.id.clone(),
-                revision: node.preflight_revision,
-                problem,
-            })
-        })
+pub(crate) fn plan(view: PlanInput<'_>, cluster: &Cluster, node: &Node) -> Option<PlannedAction> {
+    let report = node.preflight.as_ref().filter(|_| node.preflight_judged != node.preflight_revision)?;
+    let waits = node.locked.is_none() && node.steps.is_empty() && node.failure.is_none();
+    let waits = waits && !view.state.is_installing(node);
+    // The agent sends another report as soon as it has the requirements.
+    (waits && report.finding(NOT_CHECKED).is_none()).then(|| {
+        let problem = join_problem(view, cluster, node, report);
+        PlannedAction::propose(EvaluatePreflight { node: node.id.clone(), revision: node.preflight_revision, problem })
     })
 }
 

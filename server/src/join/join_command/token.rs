@@ -81,7 +81,7 @@ pub(super) async fn ensure_pending_token(
 /// Waits until the `kubeadm-certs` Secret has been uploaded. The leader keeps the Secret in the
 /// cluster for as long as a control plane join token is valid.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
-    let mut watch = server.store.watch(|_| true);
+    let mut watch = server.store.watch_cluster(&cluster.id);
     let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
         while !server.cluster(&cluster.id)?.has_certificates(server.store.now_ms()) {
             watch.changed().await.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
@@ -140,7 +140,7 @@ async fn wait_until_present(server: &Server, cluster: &ClusterId, id: &TokenId) 
             Some(Err(OperationError::FailedPrecondition(format!("token {id} was revoked during the request"))))
         }
     };
-    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.store.until(|_| true, settled)).await {
+    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.store.until_in_cluster(cluster, settled)).await {
         return outcome.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
     }
     let why = server.store.read(|state| {

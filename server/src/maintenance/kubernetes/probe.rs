@@ -18,7 +18,6 @@ use super::{IDLE_INTERVAL, pod};
 use crate::context::Server;
 use crate::kubernetes::{
     access::{self, Identity},
-    cluster_change_filter,
     error::LinkError,
     http_calls::{get, list, or_empty, percent_encode, send},
 };
@@ -41,7 +40,7 @@ struct Attempts {
 /// Keeps exactly the needed probe Pods in the cluster. Returns only if a result cannot be committed
 /// to the Raft log.
 pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
-    let mut watch = server.store.watch(cluster_change_filter(id));
+    let mut watch = server.store.watch_cluster_record(id);
     // An earlier leader may have left Pods behind.
     let (mut attempts, mut may_have_pods) = (BTreeMap::new(), true);
     loop {

@@ -41,7 +41,6 @@ use super::pod;
 use crate::context::Server;
 use crate::kubernetes::{
     access::{self, Identity},
-    cluster_change_filter,
     error::LinkError,
     http_calls::{count, for_each, get, node_rows, or_empty, raw, send},
 };
@@ -191,7 +190,7 @@ impl ConfigMap {
 /// Returns only if a result cannot be committed to the Raft log.
 pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     let store = &server.store;
-    let (mut watch, mut next_check) = (store.watch(cluster_change_filter(id)), Instant::now());
+    let (mut watch, mut next_check) = (store.watch_cluster_record(id), Instant::now());
     loop {
         let now_ms = store.now_ms();
         let due = store.read(|state| state.clusters.get(id).filter(|it| is_due(state, it, now_ms)).cloned());

@@ -49,6 +49,9 @@ impl Sweep {
             return Ok(());
         }
         for token in state.bootstrap_tokens.values_mut() {
+            if has_token_expired(token, now_ms) || is_past_retention(token, now_ms) {
+                state.changes.push(Change::InCluster(token.cluster.clone()));
+            }
             if has_token_expired(token, now_ms) {
                 token.state = BootstrapTokenState::Deleted;
                 token.differs = None;

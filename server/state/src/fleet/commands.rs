@@ -202,7 +202,7 @@ impl RecordClock {
                 state.end_pause(&id, PauseReason::ClockMovedBackwards);
             }
         }
-        state.changes.push(Change::Other);
+        state.changes.push(Change::Fleet);
         Ok(())
     }
 }

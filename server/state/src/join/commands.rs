@@ -172,7 +172,6 @@ impl AdvanceTokens {
                 }
             }),
         }
-        state.changes.push(Change::Other);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
@@ -219,7 +218,6 @@ impl CompareTokens {
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());
             discard_unusable_token(state, owner.as_ref(), &id, context);
         }
-        state.changes.push(Change::Other);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
@@ -361,9 +359,9 @@ impl IssueKubeletCertificate {
         if issued as usize >= limits::KUBELET_CERTIFICATES_MAX {
             return Err(Refusal::full(msg::kubelet_certificates_per_attempt(), limits::KUBELET_CERTIFICATES_MAX));
         }
-        let id = token.id.clone();
+        let (id, cluster) = (token.id.clone(), token.cluster.clone());
         state.bootstrap_tokens.entry(id).and_modify(|token| token.kubelet_certificates = Some(issued + 1));
-        state.changes.push(crate::Change::Other);
+        state.changes.push(Change::InCluster(cluster));
         Ok(name)
     }
 }
@@ -428,8 +426,8 @@ impl MintBootstrapToken {
             requests: Vec::new(),
         };
         state.index.bootstrap_tokens.add(&token.cluster, &token.id);
+        state.changes.push(Change::InCluster(token.cluster.clone()));
         state.bootstrap_tokens.insert(self.id, token);
-        state.changes.push(Change::Other);
         Ok(())
     }
 

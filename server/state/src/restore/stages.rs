@@ -218,7 +218,7 @@ impl State {
         // The restored cluster lacks the Secrets of their bootstrap tokens.
         let waiting = self.nodes_of(id).filter(|node| node.steps.is_empty()).map(|node| node.id.clone());
         waiting.collect::<Vec<NodeId>>().iter().for_each(|node| self.forget_join(node));
-        self.changes.push(Change::Other);
+        self.changes.push(Change::InCluster(id.clone()));
     }
 
     /// Makes the restored cluster's Nodes match the machines that exist now.

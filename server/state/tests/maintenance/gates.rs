@@ -195,3 +195,18 @@ fn repeating_an_upgrade_with_other_drain_options_unblocks_its_drains() {
     fleet.run();
     assert_eq!(fleet.cluster().maintenance.running(), None, "{:?}", fleet.waits());
 }
+
+#[test]
+fn plan_gives_the_time_until_the_next_sync_of_a_drain() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    fleet.world.done(reboot(&[4]));
+    fleet.begin_cycle(&id(4));
+    fleet.world.done(fleet.sync());
+    let now_ms = fleet.world.now_ms + 120;
+    let planned = fleet.world.state.plan_maintenance(fleet.cluster(), now_ms).unwrap();
+    let due_ms = now_ms + planned.next_poll_in_ms(fleet.cluster(), now_ms);
+    for (at_ms, is_due) in [(due_ms - 1, false), (due_ms, true)] {
+        fleet.world.now_ms = at_ms;
+        assert_eq!(fleet.due().0, is_due);
+    }
+}

@@ -31,6 +31,7 @@ pub(crate) fn apply_checked(state: &mut State, stamp: Stamp, envelope: CommandEn
     assert_survives_encoding(&(envelope.clone(), applied.reply.clone()));
     assert!(state.now_ms >= before.now_ms, "time went back");
     check_notifications(&before, state, &applied.changes, &envelope);
+    check_cluster_notifications(&before, state, &applied.changes, &envelope);
     check_locks(&before, state, &envelope);
     assert_no_composed_text((&before, &envelope), (&*state, &applied));
     check_placements(&before, state);
@@ -320,6 +321,34 @@ fn check_notifications(before: &State, after: &State, changes: &[Change], envelo
         !changes.is_empty() || records(before) == records(after),
         "{envelope:?} changed records without a change notification"
     );
+}
+
+/// Checks that a command which notifies anyone also notifies the controllers of each cluster in which
+/// it has changed anything.
+#[track_caller]
+fn check_cluster_notifications(before: &State, after: &State, changes: &[Change], envelope: &CommandEnvelope) {
+    if changes.is_empty() || changes.iter().any(Change::affects_all_clusters) {
+        return;
+    }
+    let ids: BTreeSet<_> = before.clusters.keys().chain(after.clusters.keys()).collect();
+    for id in ids.into_iter().filter(|id| !changes.contains(&Change::InCluster((*id).clone()))) {
+        let is_unchanged = before.clusters.get(id) == after.clusters.get(id)
+            && before.operations.get(id) == after.operations.get(id)
+            && before.nodes_of(id).eq(after.nodes_of(id))
+            && before.bootstrap_tokens_of(id).eq(after.bootstrap_tokens_of(id));
+        assert!(is_unchanged, "{envelope:?} changed cluster {id} without notifying its controllers");
+    }
+}
+
+#[test]
+fn change_of_a_node_notifies_only_its_own_cluster() {
+    let mut world = super::World::new();
+    world.done(super::create("c2"));
+    let node = world.worker(1);
+    let command = super::hello(&node, world.node(&node).facts.clone()).into();
+    let mut changes = world.command(CommandEnvelope { request: None, command }).changes;
+    changes.retain(|change| matches!(change, Change::InCluster(_)) || change.affects_all_clusters());
+    assert_eq!(changes, [Change::InCluster("c1".into())]);
 }
 
 /// Checks that a lock changes its holder only for an allowed reason.

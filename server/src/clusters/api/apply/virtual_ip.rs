@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use muster_cluster::{claim, virtual_ip::FIELD};
 use muster_state::{
-    Change, JobId, State,
+    JobId, State,
     command::CheckVirtualIp,
     record::{Cluster, ClusterSpec, JobKind, JobState, Node},
 };
@@ -34,7 +34,7 @@ pub(super) async fn check(server: &Server, cluster: &Cluster, spec: &ClusterSpec
         open.all(|job| !started.contains(&job.id)).then_some(())
     };
     // After a timeout or a shutdown, a missing result is reported as such.
-    let _ = timeout(ANSWER_TIMEOUT, server.store.until(|change| matches!(change, Change::Node(_)), all_ended)).await;
+    let _ = timeout(ANSWER_TIMEOUT, server.store.until_in_cluster(&cluster.id, all_ended)).await;
     let found =
         server.store.read(|state| state.joined_control_planes(&cluster.id).find_map(|node| problem(node, &started)));
     found.map_or(Ok(()), |problem| Err(OperationError::invalid(FIELD, problem)))

@@ -131,10 +131,10 @@ impl DecideCsr {
         if judgement.stolen && is_news {
             state.revoke_bootstrap_token(id);
             let text = msg::join_command_used_twice(&id, &name, &self.name, &outcome);
-            state.event(true, Reason::JoinCommandMisused, text, cluster, None);
+            state.event(true, Reason::JoinCommandMisused, text, cluster.clone(), None);
         }
         if noted != RecordOutcome::Nothing || !judgement.hold.is_waiting() {
-            state.changes.push(Change::Other);
+            state.changes.extend(cluster.map(Change::InCluster));
         }
     }
 

@@ -1,18 +1,18 @@
-//! Dispatches state changes to the watchers of individual nodes and of fleet-wide records. A change
-//! to one node wakes only the watchers of that node.
+//! Dispatches state changes to the watchers of individual nodes and clusters, and of fleet-wide records.
+//! A change to one node or cluster costs the watchers of the others nothing.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use muster_consensus::{Changes, Update};
-use muster_state::{Change, NodeId, State};
+use muster_state::{Change, State};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
 use super::{Journal, Revision, Stopped};
 
-/// The registry of node and fleet watchers.
+/// The registry of node, cluster and fleet watchers.
 #[derive(Clone, Default)]
-pub(super) struct NodeWatches {
+pub(super) struct KeyedWatches {
     // Locked only for map operations, never across an await.
     inner: Arc<Mutex<Inner>>,
     fleet: watch::Sender<()>,
@@ -23,14 +23,13 @@ pub(super) struct NodeWatches {
 
 #[derive(Default)]
 struct Inner {
-    /// The watchers, keyed by node and watch ID. A node can have several, for example while its
-    /// agent reconnects.
-    waiting: BTreeMap<(NodeId, u64), Arc<Notify>>,
+    /// The watchers, by the change that they wait for and their ID.
+    waiting: BTreeMap<(Change, u64), Arc<Notify>>,
     last: u64,
     stopped: bool,
 }
 
-impl NodeWatches {
+impl KeyedWatches {
     /// Checks whether `change` is relevant to any watcher or to the journal.
     pub(super) fn concerns(change: &Change) -> bool {
         !matches!(change, Change::Event(_) | Change::Other)
@@ -44,7 +43,10 @@ impl NodeWatches {
                     let mut changes: Vec<_> = changes.iter().filter(|change| Self::concerns(change)).cloned().collect();
                     changes.dedup();
                     self.dispatch(&changes);
-                    self.journal.add(Revision { index, mark: stamp.now_ms }, changes.into());
+                    changes.retain(|change| !matches!(change, Change::InCluster(_)));
+                    if !changes.is_empty() {
+                        self.journal.add(Revision { index, mark: stamp.now_ms }, changes.into());
+                    }
                 }
                 // Changes were missed, so notify every watcher.
                 Update::Resync => {
@@ -68,15 +70,15 @@ impl NodeWatches {
         }
     }
 
-    /// Registers a watcher for future changes to `node`.
-    pub(super) fn watch(&self, node: NodeId) -> NodeWatch {
+    /// Registers a watcher for future occurrences of `change`.
+    pub(super) fn watch(&self, change: Change) -> KeyedWatch {
         let woken = Arc::new(Notify::new());
         let mut inner = self.inner.lock();
         inner.last += 1;
-        let key = (node, inner.last);
+        let key = (change, inner.last);
         inner.waiting.insert(key.clone(), woken.clone());
         drop(inner);
-        NodeWatch { watches: self.clone(), key, woken }
+        KeyedWatch { watches: self.clone(), key, woken }
     }
 
     /// Registers a watcher for future changes to fleet-wide records, such as CAs, data keys and
@@ -88,32 +90,33 @@ impl NodeWatches {
 
 impl Inner {
     fn notify(&self, change: &Change) {
-        match change {
-            Change::Node(id) => {
-                let of_node = self.waiting.range((id.clone(), 0)..=(id.clone(), u64::MAX));
-                of_node.for_each(|(_, woken)| woken.notify_one());
-            }
+        if change.affects_all_clusters() {
             // Every node's stream carries the server addresses.
-            Change::Server(_) => self.waiting.values().for_each(|woken| woken.notify_one()),
-            Change::Cluster(_) | Change::Event(_) | Change::TokenGone(_) | Change::Fleet | Change::Other => {}
+            let is_affected = |key: &Change| {
+                matches!((key, change), (Change::InCluster(_), _) | (Change::Node(_), Change::Server(_)))
+            };
+            self.waiting.iter().filter(|((key, _), _)| is_affected(key)).for_each(|(_, woken)| woken.notify_one());
+        } else {
+            let of_key = self.waiting.range((change.clone(), 0)..=(change.clone(), u64::MAX));
+            of_key.for_each(|(_, woken)| woken.notify_one());
         }
     }
 }
 
-/// A subscription to the changes of one node.
-pub struct NodeWatch {
-    watches: NodeWatches,
-    key: (NodeId, u64),
+/// A subscription to the changes of one node or cluster.
+pub(super) struct KeyedWatch {
+    watches: KeyedWatches,
+    key: (Change, u64),
     woken: Arc<Notify>,
 }
 
-impl NodeWatch {
-    /// Waits until the node may have changed since the last call. Multiple changes may be coalesced
+impl KeyedWatch {
+    /// Waits until the change may have occurred since the last call. Multiple changes may be coalesced
     /// into one notification.
     ///
     /// # Errors
     /// Returns [`Stopped`] if the server is shutting down.
-    pub async fn changed(&mut self) -> Result<(), Stopped> {
+    pub(super) async fn changed(&mut self) -> Result<(), Stopped> {
         // Shutdown sets `stopped` before it notifies watchers. Check it first, in case that
         // notification has already been sent.
         if !self.watches.inner.lock().stopped {
@@ -123,7 +126,7 @@ impl NodeWatch {
     }
 }
 
-impl Drop for NodeWatch {
+impl Drop for KeyedWatch {
     fn drop(&mut self) {
         self.watches.inner.lock().waiting.remove(&self.key);
     }
@@ -137,18 +140,23 @@ mod tests {
 
     use super::*;
 
-    async fn is_woken(watch: &mut NodeWatch) -> bool {
+    async fn is_woken(watch: &mut KeyedWatch) -> bool {
         timeout(Duration::from_millis(1), watch.changed()).await.is_ok()
     }
 
-    fn notify(all: &NodeWatches, node: &str) {
+    fn notify(all: &KeyedWatches, node: &str) {
         all.inner.lock().notify(&Change::Node(node.into()));
     }
 
     #[tokio::test(start_paused = true)]
     async fn node_change_wakes_only_that_nodes_watchers() {
-        let all = NodeWatches::default();
-        let mut watches = [all.watch("a".into()), all.watch("b".into()), all.watch("b".into()), all.watch("c".into())];
+        let all = KeyedWatches::default();
+        let mut watches = [
+            all.watch(Change::Node("a".into())),
+            all.watch(Change::Node("b".into())),
+            all.watch(Change::Node("b".into())),
+            all.watch(Change::Node("c".into())),
+        ];
         notify(&all, "b");
         let mut woken = Vec::new();
         for watch in &mut watches {
@@ -159,8 +167,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn change_to_a_server_record_wakes_the_watchers_of_all_nodes() {
-        let all = NodeWatches::default();
-        let mut watches = [all.watch("a".into()), all.watch("b".into())];
+        let all = KeyedWatches::default();
+        let mut watches = [all.watch(Change::Node("a".into())), all.watch(Change::Node("b".into()))];
         all.inner.lock().notify(&Change::Server(2));
         let [a, b] = &mut watches;
         assert!(is_woken(a).await && is_woken(b).await);
@@ -168,8 +176,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn pending_changes_are_coalesced() {
-        let all = NodeWatches::default();
-        let mut watch = all.watch("a".into());
+        let all = KeyedWatches::default();
+        let mut watch = all.watch(Change::Node("a".into()));
         notify(&all, "a");
         notify(&all, "a");
         assert!(is_woken(&mut watch).await && !is_woken(&mut watch).await);
@@ -177,7 +185,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn fleet_watcher_wakes_only_on_fleet_changes() {
-        let all = NodeWatches::default();
+        let all = KeyedWatches::default();
         let mut fleet = all.watch_fleet();
         all.dispatch(&[Change::Node("a".into()), Change::Other]);
         assert!(timeout(Duration::from_millis(1), fleet.changed()).await.is_err());
@@ -185,10 +193,22 @@ mod tests {
         assert!(timeout(Duration::from_millis(1), fleet.changed()).await.is_ok());
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn cluster_watcher_wakes_on_changes_of_its_cluster_and_of_the_fleet() {
+        let all = KeyedWatches::default();
+        let mut watch = all.watch(Change::InCluster("a".into()));
+        all.dispatch(&[Change::InCluster("b".into()), Change::Cluster("b".into()), Change::Node("a".into())]);
+        assert!(!is_woken(&mut watch).await);
+        for change in [Change::InCluster("a".into()), Change::Fleet, Change::Server(1)] {
+            all.dispatch(&[change]);
+            assert!(is_woken(&mut watch).await);
+        }
+    }
+
     #[test]
     fn dropped_watch_is_unregistered() {
-        let all = NodeWatches::default();
-        drop((all.watch("a".into()), all.watch("a".into())));
+        let all = KeyedWatches::default();
+        drop((all.watch(Change::Node("a".into())), all.watch(Change::Node("a".into()))));
         assert!(all.inner.lock().waiting.is_empty());
     }
 }
