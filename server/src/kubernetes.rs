@@ -33,7 +33,7 @@ mod import_survey;
 mod link;
 mod manifests;
 mod node_deletion;
-mod nodes;
+pub(crate) mod nodes;
 mod rbac_install;
 pub(crate) mod route;
 mod secrets;

@@ -157,7 +157,7 @@ impl Link<'_> {
                 token_drift::reconcile(client.clone(), server, id),
                 Box::pin(manifests::reconcile(server, id)),
                 Box::pin(settings::run(&client, server, id)),
-                Box::pin(maintenance::kubernetes::reconcile(&client, server, id)),
+                Box::pin(maintenance::kubernetes::reconcile(&client, server, id, &shared.nodes)),
                 Box::pin(maintenance::kubernetes::publish::reconcile(&client, server, id)),
                 Box::pin(maintenance::kubernetes::probe::reconcile(&client, server, id)),
                 Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),

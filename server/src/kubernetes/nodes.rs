@@ -2,7 +2,7 @@
 //! reconciles their pool labels and taints.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     convert::Infallible,
     sync::{
         Arc,
@@ -32,7 +32,7 @@ use super::{
     http_calls::with_timeout,
     watcher::{Event, LISTED_MAX, Watcher, too_many_objects},
 };
-use crate::store::StateStore;
+use crate::{maintenance::kubernetes::drain::cordon, store::StateStore};
 
 /// The interval between checks for changes to a pool's labels or taints that have not yet been
 /// applied to its Nodes.
@@ -49,11 +49,19 @@ pub(super) type Nodes = BTreeMap<String, CachedNode>;
 pub(super) struct CachedNode {
     pub(crate) status: ApiNode,
     pub(crate) is_control_plane: bool,
+    pub(crate) cordon: Option<cordon::Owner>,
+}
+
+/// The names of the Nodes that accept no Pods.
+#[derive(PartialEq, Eq)]
+pub(crate) struct UnavailableNodes {
+    pub(crate) not_ready: BTreeSet<String>,
+    pub(crate) cordoned: BTreeMap<String, cordon::Owner>,
 }
 
 /// The latest state of a cluster's Nodes, as reported by the watch.
 #[derive(Default)]
-pub(super) struct NodeCache {
+pub(crate) struct NodeCache {
     nodes: Nodes,
     /// Whether the watch is open. `None` until the first list is complete.
     is_watching: Option<Arc<AtomicBool>>,
@@ -63,6 +71,15 @@ impl NodeCache {
     /// Returns the Nodes, unless the watch is down.
     pub(super) fn current(&self) -> Option<&Nodes> {
         self.is_watching.as_ref()?.load(Ordering::Relaxed).then_some(&self.nodes)
+    }
+
+    /// Returns the Nodes that are not Ready or are cordoned, unless the watch is down.
+    pub(crate) fn unavailable(&self) -> Option<UnavailableNodes> {
+        let nodes = self.current()?;
+        Some(UnavailableNodes {
+            not_ready: nodes.iter().filter(|(_, node)| !node.status.ready).map(|(name, _)| name.clone()).collect(),
+            cordoned: nodes.iter().filter_map(|(name, node)| node.cordon.map(|owner| (name.clone(), owner))).collect(),
+        })
     }
 }
 
@@ -160,7 +177,11 @@ impl<'a> NodeWatch<'a> {
 }
 
 fn cached(node: &Node) -> (String, CachedNode) {
-    let cached = CachedNode { status: read(node), is_control_plane: node.labels().contains_key(CONTROL_PLANE) };
+    let cached = CachedNode {
+        status: read(node),
+        is_control_plane: node.labels().contains_key(CONTROL_PLANE),
+        cordon: cordon::is_cordoned(node).then(|| cordon::owner(&node.metadata)),
+    };
     (limits::clip_to(&node.name_any(), limits::CLAIM_MAX), cached)
 }
 

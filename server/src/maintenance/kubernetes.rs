@@ -17,12 +17,13 @@ use kube::Client;
 use muster_state::{
     ClusterId,
     command::{RecordDrain, RecordInspection},
-    maintenance::MaintenancePlan,
+    maintenance::{MaintenancePlan, record::Step},
 };
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::context::Server;
-use crate::kubernetes::{error::LinkError, etcd::Observer};
+use crate::kubernetes::{error::LinkError, etcd::Observer, nodes::NodeCache};
 
 /// The minimum interval between plans. Planning reads every node of the cluster, so one plan covers a
 /// burst of changes.
@@ -32,10 +33,15 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Drains Nodes and inspects the cluster whenever maintenance requires it. Returns only if a result
 /// cannot be committed to the Raft log.
-pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
+pub(crate) async fn reconcile(
+    client: &Client,
+    server: &Server,
+    id: &ClusterId,
+    cache: &Mutex<NodeCache>,
+) -> Result<Infallible, LinkError> {
     let store = &server.store;
     let (mut watch, mut etcd) = (store.watch_cluster(id), Observer::new(server, id));
-    let mut next_plan = Instant::now();
+    let (mut next_plan, mut reader) = (Instant::now(), drain::NodeReader::new(cache));
     loop {
         if Instant::now() >= next_plan {
             let interval = Box::pin(plan::plan_automatically(server, id)).await?;
@@ -47,6 +53,11 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             let planned = state.plan_maintenance(cluster, started_ms)?;
             let next_poll = Instant::now() + Duration::from_millis(planned.next_poll_in_ms(cluster, started_ms));
             let MaintenancePlan { nodes, plan, .. } = planned;
+            // Only a list that began after a restore or a reboot shows its result.
+            let mut cycles = nodes.iter().filter_map(|node| node.maintenance.cycle.as_ref());
+            if cluster.maintenance.cordon_check.is_some() || cycles.any(|cycle| cycle.step == Step::Returning) {
+                reader.require_list();
+            }
             let key_check = plan.key_check.map(|at| nodes[at].id.clone());
             let leaving = nodes.iter().filter(|node| node.maintenance.removal.is_some()).map(|node| node.label());
             let sync = plan.sync.then(|| (state.node_sync(cluster, started_ms), leaving.collect::<Vec<String>>()));
@@ -59,7 +70,8 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
             continue;
         };
         if let Some((sync, leaving)) = sync {
-            let result = Box::pin(drain::sync(client, &sync, &leaving)).await.map_err(|error| error.to_string());
+            let result =
+                Box::pin(drain::sync(client, &sync, &leaving, &mut reader)).await.map_err(|error| error.to_string());
             store.propose(RecordDrain { cluster: id.clone(), sync, started_ms, result }).await?;
         }
         if inspects {

@@ -1,7 +1,7 @@
 //! Tests node syncs and settings reconciliation against the fake API server.
 
 use muster_cluster::maintenance::{
-    drain::{CORDONED_BY, Drain, DrainOptions, DrainedNode},
+    drain::{CORDONED_BY, Drain, DrainOptions, Drained, DrainedNode},
     gates::{Lease, NodeCheck},
 };
 use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
@@ -10,7 +10,9 @@ use muster_state::{
     facts::{Facts, Preflight},
     testing::mk_hello,
 };
+use parking_lot::Mutex;
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 use super::{
     fake_api_server::{CLUSTER_BINDINGS, Fault, NODES},
@@ -20,9 +22,19 @@ use super::{
     start,
 };
 use crate::{
-    kubernetes::access::{Identity, connect},
-    maintenance::kubernetes::drain::sync,
+    kubernetes::{
+        access::{Identity, connect},
+        error::LinkError,
+        nodes::{NodeCache, NodeWatch},
+    },
+    maintenance::kubernetes::drain::{self, NodeReader},
 };
+
+/// Runs one sync without a Node watch.
+async fn sync(client: &kube::Client, work: &Drain, leaving: &[String]) -> Result<Drained, LinkError> {
+    let cache = Mutex::new(NodeCache::default());
+    Box::pin(drain::sync(client, work, leaving, &mut NodeReader::new(&cache))).await
+}
 
 fn mk_pod(name: &str, node: &str, owner: &str) -> Value {
     let owners = [json!({ "apiVersion": "apps/v1", "kind": owner, "name": name, "controller": true })];
@@ -68,6 +80,39 @@ async fn drain_evicts_a_pod_only_when_its_disruption_budget_allows_it() {
 
     fake_api.fault(Fault::Status(500));
     sync(&client, &drain, &[]).await.expect_err("no answer must not count as an empty Node");
+    world.stop().await;
+}
+
+#[tokio::test]
+async fn waiting_drain_uses_the_node_watch_only_while_it_is_open_and_a_recent_list_confirms_it() {
+    let (fake_api, world) = start().await;
+    let client = connect(&world.server, &world.cluster(), Identity::Routine).await.unwrap();
+    let (mut cordoned, mut guarded) = (node("w1", "True"), mk_pod("db", "w1", "StatefulSet"));
+    (cordoned["spec"]["unschedulable"], guarded["metadata"]["annotations"]["budget"]) = (true.into(), "db".into());
+    fake_api.put(NODES, cordoned);
+    fake_api.put(PODS, guarded);
+    // The watch stalls after its first list, so only another list finds that w2 is not Ready.
+    let (cache, listed, id) = (Mutex::new(NodeCache::default()), CancellationToken::new(), world.cluster().id);
+    let mut watch = NodeWatch::new(client.clone(), &cache);
+    listed.run_until_cancelled(Box::pin(watch.run(client.clone(), &world.server.store, &id, &listed))).await;
+    let (mut reader, waiting) = (NodeReader::new(&cache), drain_of("w1", DrainOptions::default()));
+    let mut is_seen = async |ready: &str, work: &Drain| {
+        fake_api.put(NODES, node("w2", ready));
+        let found = Box::pin(drain::sync(&client, work, &[], &mut reader)).await.unwrap();
+        assert_eq!(found.cordoned_by_others, ["w1"]);
+        found.not_ready.is_empty() == (ready == "True")
+    };
+
+    assert!(is_seen("True", &waiting).await);
+    assert!(!is_seen("False", &waiting).await, "a confirmed watch replaces the list");
+    assert!(is_seen("False", &Drain::default()).await, "a sync that waits for no Pod lists the Nodes");
+    assert!(is_seen("False", &waiting).await, "the list has contradicted the watch");
+    assert!(is_seen("True", &waiting).await);
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    assert!(is_seen("False", &waiting).await, "the confirmation has expired");
+    assert!(is_seen("True", &waiting).await);
+    *cache.lock() = NodeCache::default();
+    assert!(is_seen("False", &waiting).await, "the watch is down");
     world.stop().await;
 }
 

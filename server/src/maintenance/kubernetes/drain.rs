@@ -1,25 +1,28 @@
 //! Runs one sync of cordons, evictions and health checks. A sync does not wait for Pods;
 //! `maintenance` repeats it. See docs/clusters/drain-reboot.md for the rules.
 
-mod cordon;
+pub(crate) mod cordon;
+mod nodes;
 pub(super) mod pods;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use http::Method;
 use k8s_openapi::api::core::v1::{Node, Pod};
-use kube::{Client, core::PartialObjectMeta};
+use kube::Client;
 use muster_cluster::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, NAMES_MAX, PodsLeft};
 use serde_json::json;
 use tokio::{sync::Mutex, time::Instant};
 
+use self::cordon::Owner;
+pub(crate) use self::nodes::NodeReader;
 use self::pods::{BlockReason, DrainAction};
 use super::gates;
 use super::pod::{self, CACHED};
 use crate::clock::now_ms;
-use crate::kubernetes::http_calls::{METADATA, full_name, get, list, list_as, node_rows, or_empty, parse, send};
-use crate::kubernetes::{error::LinkError, health::read_leases};
+use crate::kubernetes::http_calls::{full_name, get, list, or_empty, parse, send};
+use crate::kubernetes::{error::LinkError, health::read_leases, nodes::UnavailableNodes};
 
 /// The number of Nodes processed concurrently, with one request in flight for each.
 const CONCURRENCY: usize = 16;
@@ -50,7 +53,12 @@ struct Evictor<'a> {
 /// observes the health gates.
 ///
 /// `leaving` has the names of the Nodes that are being removed.
-pub(crate) async fn sync(api: &Client, drain: &Drain, leaving: &[String]) -> Result<Drained, LinkError> {
+pub(crate) async fn sync(
+    api: &Client,
+    drain: &Drain,
+    leaving: &[String],
+    reader: &mut NodeReader<'_>,
+) -> Result<Drained, LinkError> {
     let mut drained = Drained::default();
     // Uncordon first, so that evicted Pods can be scheduled on these Nodes.
     for names in drain.uncordon.chunks(CONCURRENCY) {
@@ -92,9 +100,14 @@ pub(crate) async fn sync(api: &Client, drain: &Drain, leaving: &[String]) -> Res
             (left.pods, left.waits_for) = (1, "the next sync will check for remaining Pods".to_owned());
         }
     }
-    [drained.cordoned_by_muster, drained.cordoned_by_others] = cordoned_nodes(api).await?;
-    let nodes = node_rows(api).await?;
-    let not_ready: BTreeSet<String> = nodes.into_iter().filter(|node| !node.ready).map(|node| node.name).collect();
+    // Only a sync that will be repeated, because it waits for Pods, may use the watch.
+    if drained.nodes.iter().all(|left| left.pods == 0) {
+        reader.require_list();
+    }
+    let UnavailableNodes { not_ready, cordoned: owners } = Box::pin(reader.read(api)).await?;
+    [drained.cordoned_by_muster, drained.cordoned_by_others] = [Owner::Muster, Owner::Other].map(|owner| {
+        owners.iter().filter(|(_, by)| **by == owner).map(|(name, _)| name.clone()).take(NAMES_MAX).collect::<Vec<_>>()
+    });
     if drain.reads_leases {
         drained.leases = Some(Box::pin(read_leases(api)).await.map_err(|error| error.to_string()));
     }
@@ -203,15 +216,4 @@ async fn patch(api: &Client, name: &str, why: Option<&str>) -> Result<Patched, L
         refusal = answer.message();
     }
     Ok(Err(refusal))
-}
-
-/// Lists the Nodes that Muster has cordoned, and those that someone else has.
-async fn cordoned_nodes(api: &Client) -> Result<[Vec<String>; 2], LinkError> {
-    let cordoned: Vec<PartialObjectMeta> =
-        list_as(api, "/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue", METADATA).await?;
-    let name = |node: &PartialObjectMeta| {
-        muster_cluster::claim::clip_to(or_empty(&node.metadata.name), muster_state::limits::CLAIM_MAX)
-    };
-    let (own, foreign): (Vec<_>, Vec<_>) = cordoned.iter().partition(|node| cordon::is_owned_by_muster(&node.metadata));
-    Ok([own, foreign].map(|nodes| nodes.into_iter().map(name).take(NAMES_MAX).collect()))
 }

@@ -72,7 +72,7 @@ fn nodes_ready_condition_is_false_if_a_node_is_missing_or_not_ready() {
     let evaluate = |nodes: &[(&str, bool)]| {
         let node = |&(name, ready): &(&str, bool)| {
             let status = ApiNode { uid: String::new(), ready, message: String::new(), kubelet_version: String::new() };
-            (name.to_owned(), CachedNode { status, is_control_plane: false })
+            (name.to_owned(), CachedNode { status, is_control_plane: false, cordon: None })
         };
         summary(&nodes_condition(&state, &cluster, &nodes.iter().map(node).collect()))
     };

@@ -13,7 +13,14 @@ use crate::kubernetes::http_calls::or_empty;
 /// The field manager name under which Muster's cordon appears in `managedFields`.
 pub(super) const MANAGER: &str = "muster-drain";
 
-pub(super) fn is_cordoned(node: &Node) -> bool {
+/// Who has cordoned a Node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Owner {
+    Muster,
+    Other,
+}
+
+pub(crate) fn is_cordoned(node: &Node) -> bool {
     node.spec.as_ref().is_some_and(|spec| spec.unschedulable == Some(true))
 }
 
@@ -31,6 +38,11 @@ fn setters(node: &ObjectMeta) -> impl Iterator<Item = &ManagedFieldsEntry> {
 /// remains if someone else uncordons the Node and cordons it again.
 pub(super) fn is_owned_by_muster(node: &ObjectMeta) -> bool {
     is_marked(node) && setters(node).all(|entry| or_empty(&entry.manager) == MANAGER)
+}
+
+/// Returns the owner of a cordoned Node's cordon.
+pub(crate) fn owner(node: &ObjectMeta) -> Owner {
+    if is_owned_by_muster(node) { Owner::Muster } else { Owner::Other }
 }
 
 /// Returns the time at which the Node was cordoned, if it is known.
