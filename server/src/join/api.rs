@@ -117,7 +117,7 @@ muster_proto::impl_service!(
             let (attached_tx, attached_rx) = oneshot::channel();
             // Run in a separate task, because this future is cancelled when the client disconnects.
             // Once a connection is recorded, its end must be recorded too.
-            tokio::spawn(stream::run(line, hello, from_agent, attached_tx));
+            tokio::spawn(stream::run(line, Box::new(hello), from_agent, attached_tx));
             attached_rx.await.map_err(|_| Status::internal("the server failed to record the agent's connection"))??;
             Ok(Response::new(Box::pin(ReceiverStream::new(queued).map_ok(|message| *message))))
         }

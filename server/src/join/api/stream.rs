@@ -115,15 +115,15 @@ type AttachResultSender = oneshot::Sender<Result<(), Status>>;
 /// Records the agent's connection, serves the stream until it ends, and records the disconnection.
 /// Sends the result of recording the connection to `attached_tx`.
 ///
-/// The futures that propose Raft commands are boxed, so that an idle stream does not hold their
-/// memory.
+/// Messages, and the futures that propose Raft commands, are boxed, so that an idle stream does not
+/// hold their memory.
 pub(super) async fn run(
     stream: NodeStream,
-    hello: Hello,
+    hello: Box<Hello>,
     from_agent: Streaming<AgentMessage>,
     attached_tx: AttachResultSender,
 ) {
-    let attached = Box::pin(stream.attach(hello)).await;
+    let attached = Box::pin(stream.attach(*hello)).await;
     let is_attached = attached.is_ok();
     let is_delivered = attached_tx.send(attached).is_ok();
     let mut how = StreamEnd::Unseen;
@@ -174,19 +174,27 @@ async fn serve(stream: &NodeStream, mut from_agent: Streaming<AgentMessage>) -> 
                 return StreamEnd::Silent;
             }
             changed = watch.changed() => if changed.is_err() { return StreamEnd::Unseen },
-            message = from_agent.message() => {
-                let Ok(Some(AgentMessage { message })) = message else { return stream.classify_disconnect() };
-                // A newer agent may send message types that this server does not support.
-                let Some(message) = message else { continue };
-                if let FromAgent::Goodbye(Goodbye { finished }) = message {
+            message = receive(&mut from_agent) => {
+                let Some(message) = message else { return stream.classify_disconnect() };
+                if let FromAgent::Goodbye(Goodbye { finished }) = *message {
                     return if finished { StreamEnd::Finished } else { StreamEnd::Stopped };
                 }
-                probe.deadline.take_if(|_| matches!(message, FromAgent::Probe(_)));
-                if let Err(status) = Box::pin(handle_message(stream, message)).await {
+                probe.deadline.take_if(|_| matches!(*message, FromAgent::Probe(_)));
+                if let Err(status) = Box::pin(handle_message(stream, *message)).await {
                     let _ = out.send(Err(status)).await;
                     return StreamEnd::Unseen;
                 }
             }
+        }
+    }
+}
+
+/// Returns the agent's next message, or `None` once the stream has ended. This function is cancel safe.
+async fn receive(from_agent: &mut Streaming<AgentMessage>) -> Option<Box<FromAgent>> {
+    loop {
+        // A newer agent may send message types that this server does not support.
+        if let Some(message) = from_agent.message().await.ok()??.message {
+            return Some(Box::new(message));
         }
     }
 }
@@ -354,5 +362,18 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
             Ok(())
         }
         other => other.map_err(Status::from),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    fn size_of_output<A, B, C, D, T>(_: impl Fn(A, B, C, D) -> T) -> usize {
+        size_of::<T>()
+    }
+
+    #[test]
+    fn task_of_an_idle_stream_reserves_no_memory_for_messages() {
+        let bytes = size_of_output(super::run);
+        assert!(bytes <= 5 * 1024, "{bytes} bytes per connected agent");
     }
 }
