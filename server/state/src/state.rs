@@ -40,16 +40,26 @@ pub enum Change {
     Node(NodeId),
     /// A cluster's record changed.
     Cluster(ClusterId),
+    /// Something that belongs to a cluster changed: its record, or one of its nodes, bootstrap tokens
+    /// or operations. [`State::apply`] adds it to the other changes of the cluster and its nodes.
+    InCluster(ClusterId),
     /// A server's record, or the data keys that it holds, changed.
     Server(u64),
     /// An event was added.
     Event(u64),
-    /// The fleet's record, its data keys, its artifacts or the servers' state hashes changed.
+    /// The fleet's record, its data keys, its artifacts, its clock or the servers' state hashes changed.
     Fleet,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
-    /// Another record changed, such as a token or a lock, so the controller must reconcile.
+    /// Another record changed, such as an enrolment token. No controller depends on it.
     Other,
+}
+
+impl Change {
+    /// Checks whether the change can affect any cluster, without a [`Change::InCluster`].
+    pub const fn affects_all_clusters(&self) -> bool {
+        matches!(self, Self::Fleet | Self::Server(_))
+    }
 }
 
 /// The outcome of one command.
@@ -151,7 +161,7 @@ pub struct State {
     /// The keys of `replies`, ordered by age. Rebuilt from `replies`.
     #[serde(skip)]
     pub(crate) replies_by_age: BTreeSet<(u64, String)>,
-    /// Indexes of the nodes, rebuilt from `nodes`.
+    /// Indexes of the nodes and tokens, rebuilt from their records.
     #[serde(skip)]
     pub(crate) index: Index,
     /// The number of events per node, rebuilt from `events`.
@@ -189,7 +199,21 @@ impl State {
         };
         self.requested.clear();
         self.notify_virtual_ip_peers();
-        Applied { reply, changes: std::mem::take(&mut self.changes) }
+        Applied { reply, changes: self.take_changes() }
+    }
+
+    /// Returns the current command's changes, with one [`Change::InCluster`] per affected cluster.
+    fn take_changes(&mut self) -> Vec<Change> {
+        let mut changes = std::mem::take(&mut self.changes);
+        let clusters = changes.iter().filter_map(|change| match change {
+            Change::Cluster(id) | Change::InCluster(id) => Some(id.clone()),
+            Change::Node(id) => Some(self.nodes.get(id)?.placement()?.cluster.clone()),
+            Change::Server(_) | Change::Event(_) | Change::Fleet | Change::TokenGone(_) | Change::Other => None,
+        });
+        let clusters: BTreeSet<ClusterId> = clusters.collect();
+        changes.retain(|change| !matches!(change, Change::InCluster(_)));
+        changes.extend(clusters.into_iter().map(Change::InCluster));
+        changes
     }
 
     /// Checks whether a command of `request` has already succeeded.
@@ -227,6 +251,7 @@ impl State {
         let last_operation = self.last_operation;
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
+            self.track_drain_suspensions();
             self.settle_operations(request, last_operation);
             if let Some((user, made)) = made {
                 self.record_grants(&user, made);
@@ -254,7 +279,7 @@ impl State {
     /// Rebuilds the derived indexes, which are not stored.
     pub(crate) fn reindex(&mut self) {
         self.replies_by_age = self.replies.iter().map(|(key, stored)| (stored.at_ms, key.clone())).collect();
-        self.index = Index::of(&self.nodes, &self.removed_nodes);
+        self.index = Index::of(self);
         self.event_budget = crate::event_budget::EventBudget::of(&self.events);
     }
 
@@ -279,6 +304,7 @@ impl State {
     pub fn apply_command<V: TypedCommand>(&mut self, now_ms: u64, command: V) -> Result<V::Reply, Refusal> {
         self.now_ms = self.now_ms.max(now_ms);
         let reply = command.apply(self, Context { now_ms: self.now_ms, room: limits::STATE_BYTES_MAX });
+        self.track_drain_suspensions();
         self.settle_operations(None, self.last_operation);
         self.changes.clear();
         self.requested.clear();
@@ -305,11 +331,6 @@ impl State {
         self.nodes.get(id).ok_or_else(|| Refusal::not_found("node", id))
     }
 
-    /// Returns the nodes that belong to a cluster.
-    pub fn nodes_of<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
-        self.nodes.values().filter(move |node| node.placement().is_some_and(|place| place.cluster == *cluster))
-    }
-
     /// Returns the control-plane nodes of a cluster that have joined, have a verified key, are not
     /// locked, and have not left the cluster.
     pub fn joined_control_planes<'a>(&'a self, cluster: &'a ClusterId) -> impl Iterator<Item = &'a Node> {
@@ -334,6 +355,7 @@ impl State {
             return self.changes.extend(node.map(Change::Node));
         };
         self.last_event = sequence;
+        self.changes.extend(event.cluster.clone().map(Change::InCluster));
         self.events.push_back(event);
         while self.events.len() > limits::EVENTS_MAX {
             self.events.pop_front().inspect(|oldest| self.event_budget.release(oldest));
@@ -373,6 +395,15 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
         let nodes: Vec<NodeId> = self.nodes_of(id).map(|node| node.id.clone()).collect();
         nodes.iter().for_each(|node| self.refresh_node(node));
+    }
+
+    /// Has the leader evaluate the cluster's failed preflight reports again, after its spec has changed.
+    pub(crate) fn reopen_failed_preflights(&mut self, id: &ClusterId) {
+        self.update_nodes_of(id, |node| {
+            if !node.preflight_passed {
+                node.preflight_judged = 0;
+            }
+        });
     }
 
     fn set_phase(&mut self, id: &NodeId, (phase, message): (Phase, Message)) {
@@ -419,7 +450,7 @@ impl State {
                 BootstrapTokenState::Minted | BootstrapTokenState::Present => BootstrapTokenState::Ending,
                 ended @ (BootstrapTokenState::Ending | BootstrapTokenState::Deleted) => ended,
             };
-            self.changes.push(Change::Other);
+            self.changes.push(Change::InCluster(token.cluster.clone()));
             // The node's status message mentioned this token.
             shown.iter().for_each(|node| self.refresh_node(node));
         }

@@ -23,10 +23,8 @@ const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 /// `purpose`. Omits tokens that are deleted or being deleted.
 pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
     let Some(name) = purpose.join_command_name() else { return Vec::new() };
-    let is_one = |token: &&Record| {
-        token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
-    };
-    let ids = |state: &State| state.bootstrap_tokens.values().filter(is_one).map(|token| token.id.clone()).collect();
+    let is_one = |token: &&Record| token.purpose.join_command_name() == Some(name) && token.state.is_wanted();
+    let ids = |state: &State| state.bootstrap_tokens_of(cluster).filter(is_one).map(|token| token.id.clone()).collect();
     server.store.read(ids)
 }
 
@@ -83,7 +81,7 @@ pub(super) async fn ensure_pending_token(
 /// Waits until the `kubeadm-certs` Secret has been uploaded. The leader keeps the Secret in the
 /// cluster for as long as a control plane join token is valid.
 async fn certificates(server: &Server, cluster: &Cluster) -> Result<(), OperationError> {
-    let mut watch = server.store.watch(|_| true);
+    let mut watch = server.store.watch_cluster(&cluster.id);
     let uploaded = timeout(TOKEN_READY_TIMEOUT, async {
         while !server.cluster(&cluster.id)?.has_certificates(server.store.now_ms()) {
             watch.changed().await.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
@@ -121,15 +119,14 @@ fn unused(
 ) -> Option<TokenId> {
     let now_ms = server.store.now_ms();
     let fits = |token: &&Record| {
-        token.cluster == *cluster
-            && token.purpose == *purpose
+        token.purpose == *purpose
             && (token.is_live(now_ms) || token.state == BootstrapTokenState::Minted)
             && token.differs.is_none()
             && token.requests.is_empty()
             && is_good(token)
     };
     server.store.read(|state| {
-        let tokens = state.bootstrap_tokens.values().filter(fits);
+        let tokens = state.bootstrap_tokens_of(cluster).filter(fits);
         tokens.max_by_key(|token| token.expires_ms).map(|token| token.id.clone())
     })
 }
@@ -143,7 +140,7 @@ async fn wait_until_present(server: &Server, cluster: &ClusterId, id: &TokenId) 
             Some(Err(OperationError::FailedPrecondition(format!("token {id} was revoked during the request"))))
         }
     };
-    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.store.until(|_| true, settled)).await {
+    if let Ok(outcome) = timeout(TOKEN_READY_TIMEOUT, server.store.until_in_cluster(cluster, settled)).await {
         return outcome.map_err(|stopped| OperationError::FailedPrecondition(stopped.to_string()))?;
     }
     let why = server.store.read(|state| {

@@ -49,6 +49,9 @@ impl Sweep {
             return Ok(());
         }
         for token in state.bootstrap_tokens.values_mut() {
+            if has_token_expired(token, now_ms) || is_past_retention(token, now_ms) {
+                state.changes.push(Change::InCluster(token.cluster.clone()));
+            }
             if has_token_expired(token, now_ms) {
                 token.state = BootstrapTokenState::Deleted;
                 token.differs = None;
@@ -57,6 +60,8 @@ impl Sweep {
         }
         forget_tokens(&mut state.bootstrap_tokens, &mut state.changes, |token| is_past_retention(token, now_ms));
         forget_tokens(&mut state.enrolment_tokens, &mut state.changes, |token| is_forgotten(token, now_ms));
+        state.index.bootstrap_tokens.prune(&state.bootstrap_tokens);
+        state.index.enrolment_tokens.prune(&state.enrolment_tokens);
         let stale: Vec<NodeId> = state
             .nodes
             .values()
