@@ -1,10 +1,10 @@
 //! Converts between a cluster spec and its protobuf message. The message is generated from the spec's
 //! type (proto/cluster/tests/spec_proto.rs), so both have the same JSON form.
 
-use muster_cluster::maintenance::upgrade::NamedFile;
+use muster_cluster::{artifact, maintenance::upgrade::NamedFile};
 use serde_json::Value;
 
-use crate::admin::v1::{ClusterSpec, UpgradeFile};
+use crate::admin::v1::{ArtifactFile, ClusterSpec, UpgradeFile};
 
 /// Returns each pool's `maxUnavailable`. The spec has a number or a percentage, and the message has a
 /// string for both.
@@ -43,13 +43,26 @@ impl ClusterSpec {
 }
 
 impl From<NamedFile> for UpgradeFile {
-    fn from(NamedFile { name, url, sha256, architecture, control_planes_only, size: _ }: NamedFile) -> Self {
+    fn from(NamedFile { name, url, sha256, architecture, control_planes_only, .. }: NamedFile) -> Self {
         Self { name, url, sha256, architecture, control_planes_only }
     }
 }
 
 impl From<UpgradeFile> for NamedFile {
     fn from(UpgradeFile { name, url, sha256, architecture, control_planes_only }: UpgradeFile) -> Self {
-        Self { name, url, sha256, architecture, control_planes_only, size: 0 }
+        Self { name, url, sha256, architecture, control_planes_only, ..Self::default() }
+    }
+}
+
+impl From<artifact::ArtifactFile> for ArtifactFile {
+    fn from(file: artifact::ArtifactFile) -> Self {
+        let artifact::ArtifactFile { name, sha256, size, uncompressed_sha256, uncompressed_size } = file;
+        Self { name, sha256, size, uncompressed_sha256, uncompressed_size }
+    }
+}
+
+impl From<ArtifactFile> for artifact::ArtifactFile {
+    fn from(ArtifactFile { name, sha256, size, uncompressed_sha256, uncompressed_size }: ArtifactFile) -> Self {
+        Self { name, sha256, size, uncompressed_sha256, uncompressed_size }
     }
 }

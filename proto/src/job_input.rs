@@ -145,7 +145,7 @@ macro_rules! messages {
 messages! {
     DiskSelector => DiskSelector { min_size, max_size, model, serial }
     Key => EncryptionKey { resource, provider, name, except }
-    NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only }
+    NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only, compressed_sha256, compressed_size }
     OsInstall => OsInstall { image, disk, wipe }
     PackageRepository => PackageRepository { url, signing_key }
     RenewalSettings => RenewalSettings { key_algorithm, life_ms }

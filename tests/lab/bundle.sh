@@ -83,6 +83,7 @@ test_create() {
   rm "$WORK/again.tar"
   find "$cache" -type f -size +1M -exec sh -c 'printf damage | dd of="$0" conv=notrunc status=none' {} \;
   CACHE=$cache check_succeeds "a damaged cache is repaired" first_bundle "$WORK/again.tar"
+  check "the kubelet is compressed to less than half" "$(tar -xOf "$BUNDLE" index.json | jq '.files[] | select(.name == "kubelet.zst") | 2 * .size < .uncompressedSize')" true
   check "equal inputs yield an identical bundle" "$(cmp "$BUNDLE" "$WORK/again.tar" && echo yes)" yes
   check_output "^SHA-256: $(openssl sha256 -r "$BUNDLE" | cut -d' ' -f1)\$"
   rm -r "$cache" "$WORK"/{mirror,again.tar}
@@ -239,6 +240,9 @@ muster wait cluster/lab --for "control-planes=$PLANE_COUNT,workers=1" --timeout 
 wait_for_observer
 check "n4 runs the bundle's containerd" "$(running_containerd n4)" "$(mirrored_containerd "$KUBERNETES")"
 check "the worker has no control plane images" "$(has_image n4 "$(image kube-apiserver)")" no
+check "the worker has no kubectl" "$(node exec n4 sh -c 'command -v kubectl' || true)" ""
+check "its kubelet is the released binary" "$(node exec n4 sha256sum /usr/local/bin/kubelet | cut -d' ' -f1)" \
+  "$(<"$K8S_LAB/mirror/release/$KUBERNETES/bin/linux/amd64/kubelet.sha256")"
 check "no preflight report from before the installation counted" "$(count PreflightFailed muster events)" 0
 check_service_by_name n4
 check_fails "the registry is unreachable" node exec n4 ctr images pull "$(image pause)"

@@ -8,7 +8,8 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-const FILES: &str = "kubeadm kubelet kubectl crictl.tar.gz containerd.tar.gz runc cni-plugins.tar.gz images.tar control-plane-images.tar";
+const FILES: &str = "kubeadm.zst kubelet.zst kubectl.zst crictl.tar.zst containerd.tar.zst runc.zst \
+                     cni-plugins.tar.zst images.tar kube-proxy.tar control-plane-images.tar";
 
 /// Writes a bundle of v1.36.2 with tar, and returns its path. `content` returns the bytes of a file.
 ///
@@ -19,7 +20,13 @@ pub fn write_bundle(directory: &Path, content: impl Fn(&str) -> Vec<u8>) -> Resu
     for name in FILES.split(' ') {
         let bytes = content(name);
         fs::write(directory.join(name), &bytes)?;
-        files.push(json!({ "name": name, "sha256": hex::encode(Sha256::digest(&bytes)), "size": bytes.len() }));
+        let mut file = json!({ "name": name, "sha256": hex::encode(Sha256::digest(&bytes)), "size": bytes.len() });
+        // Only agents decompress a file.
+        if name.ends_with(".zst") {
+            file["uncompressedSha256"] = json!("0".repeat(64));
+            file["uncompressedSize"] = json!(1);
+        }
+        files.push(file);
     }
     let index = json!({ "kind": "bundle", "name": "v1.36.2", "architecture": "x86_64", "files": files });
     fs::write(directory.join("index.json"), index.to_string())?;

@@ -1,5 +1,6 @@
 //! Downloads the files of bundles and OS images from the Muster servers.
 
+mod decompress;
 pub(super) mod download_limit;
 
 use std::io;
@@ -18,6 +19,7 @@ use crate::clients::files::FileSource;
 use crate::host::Host;
 use crate::jobs::JobReporter;
 use crate::report::{Failure, JobResult, Progress};
+use decompress::Decompressed;
 use download_limit::{MIB, reserved_bytes};
 
 /// The timeout for each chunk. Before the first one, the server may verify its copy, and queues the
@@ -39,7 +41,7 @@ const SYNC_BYTES: u64 = 16 * MIB;
 
 /// Downloads `file` from the servers to `path`, with mode 0600, unless `path` already has its digest.
 /// The file appears there only once it is durable and verified. Until then it is `PATH.partial`, from
-/// which a later call resumes.
+/// which a later call resumes. A compressed file is verified as `PATH.zst`, and again after decompression.
 ///
 /// # Errors
 /// Returns [`JobResult::Stopped`] if `stop` is cancelled. Returns a failure if the file does not fit on
@@ -52,18 +54,35 @@ pub(crate) async fn download(
     reporter: &JobReporter,
 ) -> Result<(), JobResult> {
     let work = async {
-        if host.sha256(path).await.is_ok_and(|found| found == file.sha256) {
+        if has_digest(host, path, &file.sha256).await {
             return Ok(());
         }
         let source = reporter.file_source();
         let source = source.ok_or_else(|| Failure::untouched(Cause::Interrupted, "the agent has no server"))?;
-        let partial = format!("{path}.partial");
-        Download { host, file, path, partial, source, reporter, reported: None, received: 0 }.run().await
+        if file.compressed_sha256.is_empty() {
+            return Download::new(host, file, path, source, reporter).run().await;
+        }
+        let (name, staged) = (format!("{}.zst", file.name), format!("{path}.zst"));
+        let (sha256, size) = (file.compressed_sha256.clone(), file.compressed_size);
+        let compressed = NamedFile { name, sha256, size, ..NamedFile::default() };
+        if !has_digest(host, &staged, &compressed.sha256).await {
+            Download::new(host, &compressed, &staged, source, reporter).run().await?;
+        }
+        let content = Decompressed(host.real_path(&staged));
+        // Decompression is usually too short for a progress report.
+        let copy = Download { reported: Some(Instant::now()), ..Download::new(host, file, path, &content, reporter) };
+        let outcome = copy.run().await;
+        drop(host.remove(&staged));
+        outcome
     };
     let result = stop.run_until_cancelled(Box::pin(work)).await.ok_or(JobResult::Stopped)?;
     result.map_err(|Failure { cause, message, .. }| {
         JobResult::Failed(Failure::untouched(cause, format!("cannot download {}: {message}", file.name)))
     })
+}
+
+async fn has_digest(host: &dyn Host, path: &str, sha256: &str) -> bool {
+    host.sha256(path).await.is_ok_and(|found| found == sha256)
 }
 
 struct Download<'a> {
@@ -96,7 +115,17 @@ impl From<io::Error> for AttemptError {
     }
 }
 
-impl Download<'_> {
+impl<'a> Download<'a> {
+    fn new(
+        host: &'a dyn Host,
+        file: &'a NamedFile,
+        path: &'a str,
+        source: &'a dyn FileSource,
+        reporter: &'a JobReporter,
+    ) -> Self {
+        Self { host, file, path, partial: format!("{path}.partial"), source, reporter, reported: None, received: 0 }
+    }
+
     async fn run(mut self) -> Result<(), Failure> {
         let (mut server, mut refusals, mut backoff, mut alive) = (0, 0, BACKOFF.0, Instant::now());
         loop {
@@ -168,7 +197,7 @@ impl Download<'_> {
             let chunk = next.ok_or(AttemptError::TimeSliceEnded)?.map_err(AttemptError::Server)?;
             let end = offset + chunk.len() as u64;
             if end > size {
-                return Err(AttemptError::Server(Status::data_loss(format!("the server sent more than {size} bytes"))));
+                return Err(AttemptError::Server(Status::data_loss(format!("the file has more than {size} bytes"))));
             }
             output.write_all(&chunk).await?;
             if end / SYNC_BYTES > offset / SYNC_BYTES {
@@ -254,6 +283,68 @@ mod tests {
     async fn download_resumes_after_a_restart_the_end_of_a_turn_and_a_failover() {
         let replies = vec![vec![Ok("c")], vec![Ok("d"), Err(Code::Unavailable)], vec![Ok("e"), Ok("f")]];
         assert_eq!(run(6, "ab", replies).await, (Ok("abcdef".to_owned()), vec![(0, 2), (0, 3), (1, 4)]));
+    }
+
+    /// A server that has this file, and sends 5 bytes of it for each request.
+    #[derive(Debug)]
+    struct Stored(Vec<u8>, Mutex<Vec<u64>>);
+
+    #[async_trait::async_trait]
+    impl FileSource for Stored {
+        async fn open(&self, _: usize, sha256: &str, offset: u64) -> Result<Chunks, Status> {
+            assert_eq!(sha256, hex::encode(Sha256::digest(&self.0)));
+            self.1.lock().unwrap().push(offset);
+            let chunk: Vec<u8> = self.0.iter().skip(usize::try_from(offset).unwrap()).take(5).copied().collect();
+            Ok(futures_util::stream::iter([Ok::<_, Status>(chunk)]).boxed())
+        }
+    }
+
+    /// Downloads `stored`, which is declared to decompress to `content`, to `file` in `root`. Returns
+    /// the offset of the first request, or the failure's message.
+    async fn run_compressed(root: &std::path::Path, stored: &[u8], content: &[u8]) -> Result<Option<u64>, String> {
+        let host = Machine::new(root.to_owned(), "", String::new());
+        let source = Arc::new(Stored(stored.to_vec(), Mutex::default()));
+        let key = Key { attempt: 0, step: "job".to_owned() };
+        let reporter = JobReporter::new(key, tokio::sync::mpsc::channel(1).0).with_file_source(source.clone());
+        let [(sha256, size), (compressed_sha256, compressed_size)] =
+            [content, stored].map(|it| (hex::encode(Sha256::digest(it)), it.len() as u64));
+        let file = NamedFile { sha256, size, compressed_sha256, compressed_size, ..NamedFile::default() };
+        let result = download(&host, &file, "/file", &CancellationToken::new(), &reporter).await;
+        let first = source.1.lock().unwrap().first().copied();
+        result.map(|()| first).map_err(|it| format!("{it:?}"))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn compressed_file_resumes_and_only_its_content_is_kept() {
+        let (root, content) = (tempfile::tempdir().unwrap(), b"abcdefg".repeat(200_000));
+        let stored = zstd::encode_all(&content[..], 1).unwrap();
+        std::fs::write(root.path().join("file.zst.partial"), &stored[..7]).unwrap();
+        std::fs::write(root.path().join("file.partial"), &content[..3]).unwrap();
+        let started = Instant::now();
+        assert_eq!(run_compressed(root.path(), &stored, &content).await, Ok(Some(7)));
+        assert!(started.elapsed() < BACKOFF.0, "an attempt has failed");
+        assert!(std::fs::read(root.path().join("file")).unwrap() == content);
+        assert_eq!(std::fs::read_dir(root.path()).unwrap().count(), 1);
+        assert_eq!(run_compressed(root.path(), &stored, &content).await, Ok(None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn corrupt_stream_or_decompression_bomb_writes_no_more_than_the_declared_size() {
+        let compress = |content: &[u8]| zstd::encode_all(content, 1).unwrap();
+        for (stored, expected) in [
+            (compress(&b"abcdef".repeat(1 << 20)), "more than 6 bytes"),
+            (compress(b"abcdeX"), "another SHA-256"),
+            (compress(b"abc"), "cannot decompress"),
+            (b"abcdef".to_vec(), "cannot decompress"),
+            // The header of a frame with a window of 1 GiB.
+            (vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0xa0, 1, 0, 0], "too much memory"),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            let failure = run_compressed(root.path(), &stored, b"abcdef").await.unwrap_err();
+            assert!(failure.contains(expected) && !root.path().join("file").exists(), "{failure}");
+            let sizes = std::fs::read_dir(root.path()).unwrap().map(|it| it.unwrap().metadata().unwrap().len());
+            assert!(sizes.sum::<u64>() <= 6, "{expected}");
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -31,8 +31,13 @@ pub const RUNC: &str = "runc";
 pub const CNI_PLUGINS: &str = "cni-plugins.tar.gz";
 /// The cri-tools release archive, with `crictl` at its top level.
 pub const CRICTL: &str = "crictl.tar.gz";
-/// An OCI archive with the container images that every node needs.
+/// The upstream releases in a bundle. It holds each compressed with zstd, in place of any gzip.
+pub const RELEASES: [&str; 7] = ["kubeadm", "kubelet", "kubectl", CONTAINERD, RUNC, CNI_PLUGINS, CRICTL];
+/// An OCI archive with the container images that every node needs, except kube-proxy's.
 pub const IMAGES: &str = "images.tar";
+/// An OCI archive with kube-proxy's image, which changes with every Kubernetes version. Without it,
+/// [`IMAGES`] often stays the same, and an upgrade need not download it.
+pub const PROXY_IMAGE: &str = "kube-proxy.tar";
 /// An OCI archive with the container images that only control plane nodes need.
 pub const CONTROL_PLANE_IMAGES: &str = "control-plane-images.tar";
 
@@ -59,9 +64,18 @@ impl ArtifactKind {
     #[must_use]
     pub const fn file_names(self) -> &'static [&'static str] {
         match self {
-            Self::Bundle => {
-                &["kubeadm", "kubelet", "kubectl", CONTAINERD, RUNC, CNI_PLUGINS, CRICTL, IMAGES, CONTROL_PLANE_IMAGES]
-            }
+            Self::Bundle => &[
+                "kubeadm.zst",
+                "kubelet.zst",
+                "kubectl.zst",
+                "containerd.tar.zst",
+                "runc.zst",
+                "cni-plugins.tar.zst",
+                "crictl.tar.zst",
+                IMAGES,
+                PROXY_IMAGE,
+                CONTROL_PLANE_IMAGES,
+            ],
             Self::OsImage => &[KERNEL, INITRAMFS, DISK_IMAGE],
         }
     }
@@ -109,15 +123,21 @@ pub struct Artifact {
 }
 
 /// One file of an [`Artifact`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ArtifactFile {
-    /// `kubeadm`, `kubelet`, `kubectl`, or one of this module's file names.
+    /// One of [`ArtifactKind::file_names`].
     pub name: String,
     /// The SHA-256 of the content, as 64 lowercase hexadecimal digits.
     pub sha256: String,
     /// The size in bytes.
     pub size: u64,
+    /// The SHA-256 of a bundle's `.zst` file after decompression. Empty for other files.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub uncompressed_sha256: String,
+    /// The size of a bundle's `.zst` file after decompression, in bytes. 0 for other files.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub uncompressed_size: u64,
 }
 
 /// Formats the identity, such as `bundle v1.34.3 (x86_64)`.
@@ -150,14 +170,21 @@ impl Artifact {
         }
         for file in self.files.iter().take(expected.len()) {
             let name = claim::word(&file.name);
-            if !is_sha256(&file.sha256) {
-                faults.add("files", format!("the SHA-256 of {name} must be 64 lowercase hexadecimal digits"));
-            }
-            if !(1..=FILE_BYTES_MAX).contains(&file.size) {
-                faults.add("files", format!("{name} must have between 1 byte and {} GiB", FILE_BYTES_MAX >> 30));
+            check_content(&mut faults, &name, &file.sha256, file.size);
+            if self.uncompressed_name(file).is_some() {
+                let name = format!("the uncompressed {name}");
+                check_content(&mut faults, &name, &file.uncompressed_sha256, file.uncompressed_size);
+            } else if !file.uncompressed_sha256.is_empty() || file.uncompressed_size > 0 {
+                faults.add("files", format!("{name} must have no uncompressed SHA-256 or size"));
             }
         }
         faults.0
+    }
+
+    /// Returns the name of `file` after decompression, or `None` if machines keep it as it is. A disk
+    /// image is decompressed only while it is written to its disk.
+    fn uncompressed_name<'a>(&self, file: &'a ArtifactFile) -> Option<&'a str> {
+        file.name.strip_suffix(".zst").filter(|_| self.kind == ArtifactKind::Bundle)
     }
 
     /// Returns the file called `name`.
@@ -186,14 +213,35 @@ impl Artifact {
     /// Returns the files in the form that jobs download them.
     #[must_use]
     pub fn named_files(&self) -> Vec<NamedFile> {
-        let named = |file: &ArtifactFile| NamedFile {
-            name: file.name.clone(),
-            url: FROM_SERVERS.to_owned(),
-            sha256: file.sha256.clone(),
-            size: file.size,
-            architecture: self.architecture.clone(),
-            control_planes_only: file.name == CONTROL_PLANE_IMAGES,
+        let named = |file: &ArtifactFile| {
+            let stored = NamedFile {
+                name: file.name.clone(),
+                url: FROM_SERVERS.to_owned(),
+                sha256: file.sha256.clone(),
+                size: file.size,
+                architecture: self.architecture.clone(),
+                control_planes_only: file.name == CONTROL_PLANE_IMAGES,
+                ..NamedFile::default()
+            };
+            let Some(name) = self.uncompressed_name(file) else { return stored };
+            NamedFile {
+                name: name.to_owned(),
+                sha256: file.uncompressed_sha256.clone(),
+                size: file.uncompressed_size,
+                compressed_sha256: file.sha256.clone(),
+                compressed_size: file.size,
+                ..stored
+            }
         };
         self.files.iter().map(named).collect()
+    }
+}
+
+fn check_content(faults: &mut Faults, name: &str, sha256: &str, size: u64) {
+    if !is_sha256(sha256) {
+        faults.add("files", format!("the SHA-256 of {name} must be 64 lowercase hexadecimal digits"));
+    }
+    if !(1..=FILE_BYTES_MAX).contains(&size) {
+        faults.add("files", format!("{name} must have between 1 byte and {} GiB", FILE_BYTES_MAX >> 30));
     }
 }

@@ -7,7 +7,7 @@ pub mod repository;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    artifact::ArtifactKind,
+    artifact::RELEASES,
     claim,
     maintenance::upgrade::{Inspection, NamedFile},
 };
@@ -176,7 +176,7 @@ impl Release {
 
 fn fault(file: &NamedFile) -> Option<&'static str> {
     let is_word = |text: &str| claim::word(text) == text && !text.contains('/') && !text.starts_with(['-', '.']);
-    let is_known = ArtifactKind::Bundle.file_names().contains(&file.name.as_str()) || file.name.ends_with(".tar");
+    let is_known = RELEASES.contains(&file.name.as_str()) || file.name.ends_with(".tar");
     if !is_known || !is_word(&file.name) {
         return Some(
             "its name must be kubeadm, kubelet, kubectl, containerd.tar.gz, runc, cni-plugins.tar.gz or \

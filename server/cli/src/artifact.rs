@@ -112,12 +112,11 @@ fn is_fixed_by_restart(failure: &Failure) -> bool {
 }
 
 async fn add(artifact: &Artifact, replace: bool, dry_run: bool, session: &Session) -> Result<v1::Artifact, Failure> {
-    let files = artifact.files.iter().cloned();
     let message = v1::Artifact {
         kind: wire_kind(artifact.kind).into(),
         name: artifact.name.clone(),
         architecture: artifact.architecture.clone(),
-        files: files.map(|ArtifactFile { name, sha256, size }| v1::ArtifactFile { name, sha256, size }).collect(),
+        files: artifact.files.iter().cloned().map(Into::into).collect(),
         ..v1::Artifact::default()
     };
     let request = AddArtifactRequest { request_id: request_id(), artifact: Some(message), replace, dry_run };

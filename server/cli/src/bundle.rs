@@ -15,7 +15,7 @@ use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 
-/// The maximum size of a bundle's index, in bytes. A real one has about 1 KiB.
+/// The maximum size of a bundle's index, in bytes. A real one has about 3 KiB.
 const INDEX_BYTES_MAX: u64 = 64 * 1024;
 
 /// Subcommands of `muster bundle`.

@@ -69,7 +69,7 @@ fn open(name: String, directory: &Path, arch: Option<String>, console: &Console)
             Failure::new(Exit::Invalid, format!("cannot read {}: {error}", path.display()))
                 .with_next("build the image with deploy/image/build.sh")
         })?;
-        files.push(ArtifactFile { name: (*name).to_owned(), sha256, size });
+        files.push(ArtifactFile { name: (*name).to_owned(), sha256, size, ..ArtifactFile::default() });
         locations.push((path, 0));
     }
     let invalid = |problem: String| Failure::new(Exit::Invalid, problem);

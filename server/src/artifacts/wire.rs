@@ -16,13 +16,12 @@ pub(super) fn render(state: &State, stored: &StoredArtifact) -> v1::Artifact {
         ArtifactKind::Bundle => Kind::Bundle,
         ArtifactKind::OsImage => Kind::OsImage,
     };
-    let files = artifact.files.iter().cloned();
     let voters = state.servers_with_approval_status(ServerStatus::Voter).count();
     v1::Artifact {
         kind: kind.into(),
         name: artifact.name.clone(),
         architecture: artifact.architecture.clone(),
-        files: files.map(|ArtifactFile { name, sha256, size }| v1::ArtifactFile { name, sha256, size }).collect(),
+        files: artifact.files.iter().cloned().map(Into::into).collect(),
         digest: artifact.digest(),
         uploaded: timestamp(stored.uploaded_ms),
         servers: state.artifact_holders(stored).collect(),
@@ -33,8 +32,7 @@ pub(super) fn render(state: &State, stored: &StoredArtifact) -> v1::Artifact {
 /// Parses and validates an artifact.
 pub(super) fn parse(message: v1::Artifact) -> Result<Artifact, OperationError> {
     let kind = parse_kind(message.kind())?;
-    let files = message.files.into_iter();
-    let files = files.map(|v1::ArtifactFile { name, sha256, size }| ArtifactFile { name, sha256, size }).collect();
+    let files = message.files.into_iter().map(ArtifactFile::from).collect();
     let artifact = Artifact { kind, name: message.name, architecture: message.architecture, files };
     match artifact.faults().into_iter().next() {
         Some(fault) => Err(OperationError::invalid(format!("artifact.{}", fault.field), fault.problem)),

@@ -253,7 +253,12 @@ async fn uploaded_os_image_is_booted_by_name_and_by_default_while_it_is_the_only
 
     let fleet = TestServer::start(mk_url_settings()).await;
     let add = async |name: &str, architecture: &str| {
-        let file = |name: &&str| ArtifactFile { name: (*name).into(), sha256: "0".repeat(64), size: 1 };
+        let file = |name: &&str| ArtifactFile {
+            name: (*name).into(),
+            sha256: "0".repeat(64),
+            size: 1,
+            ..ArtifactFile::default()
+        };
         let (kind, name, architecture) = (ArtifactKind::OsImage, name.into(), architecture.into());
         let artifact = Artifact { kind, name, architecture, files: kind.file_names().iter().map(file).collect() };
         let command = muster_state::command::AddArtifact { artifact, replace: false, server: 1 };

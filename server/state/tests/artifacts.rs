@@ -13,8 +13,14 @@ use crate::world::{START_MS, World};
 
 /// Returns a valid x86-64 artifact.
 fn artifact(kind: ArtifactKind, name: &str) -> Artifact {
-    let file =
-        |(at, name): (usize, &&str)| ArtifactFile { name: (*name).into(), sha256: format!("{at:064x}"), size: 7 };
+    let file = |(at, name): (usize, &&str)| {
+        let mut file =
+            ArtifactFile { name: (*name).into(), sha256: format!("{at:064x}"), size: 7, ..ArtifactFile::default() };
+        if kind == ArtifactKind::Bundle && name.ends_with(".zst") {
+            (file.uncompressed_sha256, file.uncompressed_size) = ("e".repeat(64), 28);
+        }
+        file
+    };
     let files = kind.file_names().iter().enumerate().map(file).collect();
     Artifact { kind, name: name.into(), architecture: "x86_64".into(), files }
 }
@@ -59,15 +65,18 @@ fn same_content_changes_nothing_and_other_content_needs_replace() {
 #[test]
 fn invalid_or_excess_artifact_is_refused() {
     type Damage = fn(&mut Artifact);
-    let cases: [(Damage, &str); 8] = [
+    let cases: [(Damage, &str); 11] = [
         (|it| it.name = "1.36".into(), "name: "),
         (|it| it.kind = ArtifactKind::OsImage, "name: "),
         (|it| it.architecture = "amd64".into(), "architecture: "),
-        (|it| it.files[1].name = "../kubelet".into(), "files: kubelet is missing"),
+        (|it| it.files[1].name = "../kubelet".into(), "files: kubelet.zst is missing"),
         (|it| it.files.push(it.files[0].clone()), "files: must be exactly"),
         (|it| it.files[0].sha256 = "F".repeat(64), "files: the SHA-256 of kubeadm"),
-        (|it| it.files[0].size = 0, "files: kubeadm must have"),
-        (|it| it.files[0].size = FILE_BYTES_MAX + 1, "files: kubeadm must have"),
+        (|it| it.files[0].size = 0, "files: kubeadm.zst must have"),
+        (|it| it.files[0].size = FILE_BYTES_MAX + 1, "files: kubeadm.zst must have"),
+        (|it| it.files[0].uncompressed_size = FILE_BYTES_MAX + 1, "files: the uncompressed kubeadm.zst must have"),
+        (|it| it.files[0].uncompressed_sha256.clear(), "files: the SHA-256 of the uncompressed kubeadm.zst"),
+        (|it| it.files[7].uncompressed_size = 1, "files: images.tar must have no"),
     ];
     let mut world = World::new();
     for (damage, expected) in cases {

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use super::Upgrade;
 use super::checkpoint::STAGE;
 use super::installed::Installed;
+use super::runtime::is_runtime_file;
 use crate::clients::api;
 use crate::host::ImageState;
 use crate::host::boot::boot_id;
@@ -28,7 +29,7 @@ const TEMPORARY_LEASES: &str = r#"labels."containerd.io/gc.expire""#;
 const EVENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn is_archive(file: &NamedFile) -> bool {
-    file.name.ends_with(".tar")
+    file.name.ends_with(".tar") && !is_runtime_file(file)
 }
 
 /// Returns the tool that imports archives into the runtime at `socket`, unless that is containerd.

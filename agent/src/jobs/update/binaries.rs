@@ -8,6 +8,7 @@ use muster_cluster::maintenance::upgrade::NamedFile;
 
 use super::Upgrade;
 use super::checkpoint::STAGE;
+use super::runtime::is_runtime_file;
 use crate::host::EntryKind;
 use crate::host::commands::first_line;
 use crate::jobs::artifact::download_limit::{ARCHIVE_BYTES_MAX, PROGRAM_BYTES_MAX, limited};
@@ -82,9 +83,10 @@ impl Upgrade<'_> {
             let message = format!("there is no bundle {version} for {architecture}: run `muster bundle upload`");
             return Err(failed(Cause::InvalidConfiguration, message));
         }
-        let is_needed = self.files().any(|file| file.name.ends_with(".tar.gz"));
-        match ["tar", "gzip"].into_iter().find(|tool| is_needed && !self.host.has_program(tool)) {
-            Some(tool) => {
+        let has = |part: &str| self.files().any(|file| is_runtime_file(file) && file.name.contains(part));
+        let tools = [("tar", has(".tar")), ("gzip", has(".gz"))];
+        match tools.into_iter().find(|(tool, is_needed)| *is_needed && !self.host.has_program(tool)) {
+            Some((tool, _)) => {
                 let message = format!("the agent needs {tool} to unpack the runtime: install the package {tool}");
                 Err(failed(Cause::PreflightFailed, message))
             }
@@ -124,11 +126,13 @@ impl Upgrade<'_> {
     }
 
     /// Returns the binaries among `programs` that are not at the target version yet. Omits kubectl
-    /// if it cannot be downloaded, or if an upgrade finds it not installed.
+    /// if it cannot be downloaded, or if an upgrade or a worker's installation from a bundle finds it
+    /// not installed.
     pub(super) async fn outdated(&self, programs: &[Program]) -> Vec<Program> {
+        let adds_kubectl = self.is_install() && (self.target.control_plane || !self.uses_bundle());
         let mut outdated = Vec::new();
         for program in programs.iter().copied() {
-            let is_unused = program == KUBECTL && !self.is_install() && !self.host.has_program(KUBECTL.name);
+            let is_unused = program == KUBECTL && !adds_kubectl && !self.host.has_program(KUBECTL.name);
             // The packages also provide the kubelet's unit and the CNI plugins.
             let lacks_package = self.is_install() && !self.uses_files() && self.installer_of(program).await.is_none();
             if is_unused || (!lacks_package && self.is_installed(program).await) {

@@ -86,7 +86,12 @@ impl Upgrade<'_> {
         for (file, size) in files.iter().zip(join_all(probes).await) {
             let bytes = size.as_ref().map_or(0, |bytes| *bytes);
             largest = largest.max(bytes);
-            let factor = if file.name.ends_with(".gz") { UNPACKED_FACTOR } else { u64::from(!is_archive(file)) };
+            let factor = match file.name.rsplit('.').next() {
+                _ if is_archive(file) => 0,
+                Some("gz") => UNPACKED_FACTOR,
+                Some("tar") => 2,
+                _ => 1,
+            };
             binaries = binaries.saturating_add(bytes.saturating_mul(factor));
             let describe = |why: String| format!("the file {} cannot be fetched: {why}", file.name);
             problems.extend(problem(ProblemKind::Error, size.map_err(|it| map_failure_message(it, describe))));

@@ -133,7 +133,7 @@ fn previous(path: &str) -> String {
 
 /// Checks whether `file` holds binaries of the runtime.
 pub(super) fn is_runtime_file(file: &NamedFile) -> bool {
-    COMPONENTS.iter().any(|component| component.file == file.name)
+    COMPONENTS.iter().any(|component| file.provides(component.file))
 }
 
 impl Upgrade<'_> {
@@ -166,7 +166,7 @@ impl Upgrade<'_> {
         }
         for component in &COMPONENTS {
             let is_runtime_component = [artifact::CONTAINERD, artifact::RUNC].contains(&component.file);
-            let Some(file) = self.files().find(|file| file.name == component.file) else { continue };
+            let Some(file) = self.files().find(|file| file.provides(component.file)) else { continue };
             if is_runtime_component && change.source != Some(SoftwareSource::Bundle) {
                 self.reporter.line(format!("[runtime] ignoring {}: the runtime is not from a bundle", file.name));
             } else if !self.is_in_place(file).await {
@@ -239,7 +239,8 @@ impl Upgrade<'_> {
             // An earlier run may have been interrupted, or may have linked these files into place.
             let emptied = self.host.remove_all(directory).and_then(|()| self.host.make_private_dir(directory));
             emptied.map_err(write_failure(directory))?;
-            let unpacked = self.run("tar", &["--no-same-owner", "-xzf", &download, "-C", directory]).await;
+            let mode = if file.name.ends_with(".gz") { "-xzf" } else { "-xf" };
+            let unpacked = self.run("tar", &["--no-same-owner", mode, &download, "-C", directory]).await;
             unpacked.map_err(|it| map_failure_message(it, |why| format!("cannot unpack {}: {why}", file.name)))?;
         }
         let paths = component.entries.iter().map(|entry| format!("{}/{entry}", component.unpacked.unwrap_or(STAGE)));

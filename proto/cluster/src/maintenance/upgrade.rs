@@ -80,6 +80,20 @@ pub struct NamedFile {
     pub architecture: String,
     /// Whether only control plane nodes need the file.
     pub control_planes_only: bool,
+    /// The SHA-256 of the zstd file that the servers send instead of the content. Empty if there is none.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub compressed_sha256: String,
+    /// The size of that zstd file in bytes.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub compressed_size: u64,
+}
+
+impl NamedFile {
+    /// Checks whether this is the file `name`, with or without gzip compression.
+    #[must_use]
+    pub fn provides(&self, name: &str) -> bool {
+        self.name.trim_end_matches(".gz") == name.trim_end_matches(".gz")
+    }
 }
 
 /// A report on a cluster's health, versions and API usage. Muster uses it to decide whether a

@@ -8,11 +8,13 @@ mod releases;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufWriter, Read, Seek as _, Write};
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest;
+use flate2::read::MultiGzDecoder;
 use indicatif::HumanBytes;
 use muster_cluster::artifact::{self, Artifact, ArtifactFile, ArtifactKind};
 use muster_kubeadm::version::KubernetesVersion;
@@ -29,6 +31,11 @@ use releases::Release;
 
 /// The size limit of a checksum file, in bytes.
 const CHECKSUMS_BYTES_MAX: u64 = 1024 * 1024;
+/// The zstd level. Higher ones take much longer for a few percent.
+const COMPRESSION_LEVEL: i32 = 9;
+/// The base-2 logarithm of zstd's window for a release archive, whose binaries share much of their code.
+/// 128 MiB is the most that decoders accept by default.
+const ARCHIVE_WINDOW_LOG: u32 = 27;
 
 /// The arguments of `muster bundle create`.
 #[derive(Debug, Clone, clap::Args)]
@@ -170,10 +177,13 @@ pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console)
     for release in &releases {
         entries.push(download(release, &cache, console)?);
     }
-    let kubeadm = cache.download(&own_kubeadm, console)?.0;
+    let kubeadm = cache.download(&own_kubeadm, console)?;
     let listed = images::list(&kubeadm, &args.kubernetes, &cluster)?;
     let (everywhere, control_plane) = images::split(listed, added, &args.kubernetes, cluster.has_external_etcd());
-    for (name, references) in [(artifact::IMAGES, everywhere), (artifact::CONTROL_PLANE_IMAGES, control_plane)] {
+    let (proxy, others): (BTreeSet<_>, _) = everywhere.into_iter().partition(|it| it.component() == "kube-proxy");
+    let archives =
+        [(artifact::IMAGES, others), (artifact::PROXY_IMAGE, proxy), (artifact::CONTROL_PLANE_IMAGES, control_plane)];
+    for (name, references) in archives {
         let pull = |reference| oci::pull(reference, args, &cache, console);
         let pulled = references.iter().map(pull).collect::<Result<Vec<_>, _>>()?;
         let (file, content) = pack(name, &pulled, &cache).map_err(|error| cache.failure(&error))?;
@@ -194,11 +204,32 @@ pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console)
 }
 
 fn download(release: &Release, cache: &Cache, console: &mut Console) -> Result<Entry, Failure> {
-    let (path, sha256) = cache.download(release, console)?;
-    let content = File::open(path).map_err(|error| cache.failure(&error))?;
-    let size = content.metadata().map_err(|error| cache.failure(&error))?.len();
-    let file = ArtifactFile { name: release.name.to_owned(), sha256, size };
+    let path = cache.download(release, console)?;
+    let spinner = console.spinner("Compressing");
+    let compressed = File::open(path).and_then(|source| compress(release.name, source, &cache.directory));
+    spinner.finish_and_clear();
+    let (file, content) = compressed.map_err(|error| failed(format!("cannot compress {}: {error}", release.name)))?;
     Ok(Entry { file, content, version: release.version.clone(), images: Vec::new() })
+}
+
+/// Compresses the release `name` with zstd, in place of any gzip, to an unnamed file in `directory`.
+fn compress(name: &str, mut source: impl Read, directory: &Path) -> io::Result<(ArtifactFile, File)> {
+    let mut encoder = zstd::Encoder::new(Hashing::new(tempfile::tempfile_in(directory)?), COMPRESSION_LEVEL)?;
+    let archive = name.strip_suffix(".gz");
+    if archive.is_some() {
+        encoder.long_distance_matching(true)?;
+        encoder.window_log(ARCHIVE_WINDOW_LOG)?;
+    }
+    let mut input = Hashing::new(encoder);
+    let uncompressed_size = match archive {
+        Some(_) => io::copy(&mut MultiGzDecoder::new(source), &mut input)?,
+        None => io::copy(&mut source, &mut input)?,
+    };
+    let (encoder, uncompressed_sha256) = input.finish();
+    let (mut content, sha256) = encoder.finish()?.finish();
+    let (name, size) = (format!("{}.zst", archive.unwrap_or(name)), content.stream_position()?);
+    content.rewind()?;
+    Ok((ArtifactFile { name, sha256, size, uncompressed_sha256, uncompressed_size }, content))
 }
 
 /// Writes an image archive to an unnamed file, because the index that precedes it needs its digest.
@@ -207,7 +238,7 @@ fn pack(name: &str, images: &[oci::Image], cache: &Cache) -> io::Result<(Artifac
     let sha256 = write_tar(&content, |archive| oci::append_layout(archive, images))?;
     let size = content.stream_position()?;
     content.rewind()?;
-    Ok((ArtifactFile { name: name.to_owned(), sha256, size }, content))
+    Ok((ArtifactFile { name: name.to_owned(), sha256, size, ..ArtifactFile::default() }, content))
 }
 
 /// Writes the bundle, moves it to `path`, and returns its SHA-256.
@@ -246,12 +277,11 @@ type Archive<'a> = tar::Builder<Hashing<BufWriter<&'a File>>>;
 
 /// Writes a tar archive with the entries that `fill` appends, and returns its SHA-256.
 fn write_tar(file: &File, fill: impl FnOnce(&mut Archive<'_>) -> io::Result<()>) -> io::Result<String> {
-    let hashing = Hashing(BufWriter::with_capacity(1 << 20, file), digest::Context::new(&digest::SHA256));
-    let mut archive = tar::Builder::new(hashing);
+    let mut archive = tar::Builder::new(Hashing::new(BufWriter::with_capacity(1 << 20, file)));
     fill(&mut archive)?;
     let mut writer = archive.into_inner()?;
     writer.flush()?;
-    Ok(hex::encode(writer.1.finish()))
+    Ok(writer.finish().1)
 }
 
 /// Appends a file without a time or an owner, so that equal inputs yield an identical archive.
@@ -268,6 +298,17 @@ fn append_bytes(archive: &mut Archive<'_>, name: &str, content: &[u8]) -> io::Re
 
 /// A writer that hashes all that it writes.
 struct Hashing<W>(W, digest::Context);
+
+impl<W> Hashing<W> {
+    fn new(writer: W) -> Self {
+        Self(writer, digest::Context::new(&digest::SHA256))
+    }
+
+    /// Returns the inner writer, and the SHA-256 in hexadecimal.
+    fn finish(self) -> (W, String) {
+        (self.0, hex::encode(self.1.finish()))
+    }
+}
 
 impl<W: Write> Write for Hashing<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

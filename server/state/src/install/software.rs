@@ -72,7 +72,7 @@ impl State {
         let bundle = self.artifact(ArtifactKind::Bundle, &version, &node.facts.architecture);
         let mut bundled =
             bundle.filter(|_| software == Some(SoftwareSource::Bundle)).map(|it| it.named_files()).unwrap_or_default();
-        bundled.retain(|file| !files.iter().any(|own| own.name == file.name && applies_to(own, node)));
+        bundled.retain(|file| !files.iter().any(|own| own.provides(&file.name) && applies_to(own, node)));
         files.extend(bundled);
         files.retain(|file| control_plane || !file.control_planes_only);
         Target {

@@ -54,16 +54,21 @@ fn upgrade_of_a_bundle_pool_takes_its_files_from_the_bundle_unless_the_release_h
     fleet.world.done(crate::artifacts::add(crate::artifacts::bundle(NEW)));
     let mut rollout = upgrade(&[NEW]);
     let runc = NamedFile { name: "runc".into(), url: "/runc".into(), sha256: "a".repeat(64), ..NamedFile::default() };
-    rollout.releases[0].files.push(runc.clone());
+    let crictl = NamedFile { name: "crictl.tar.gz".into(), ..runc.clone() };
+    rollout.releases[0].files.extend([runc.clone(), crictl.clone()]);
     fleet.world.done(rollout);
     fleet.run();
     let target = |machine| -> Target {
         let done = fleet.done.iter().find(|(node, kind, _)| *node == id(machine) && *kind == JobKind::UpdateKubelet);
         done.unwrap().2.update_target().unwrap().clone()
     };
-    assert_eq!((target(1).software, target(1).files), (None, vec![runc]));
+    assert_eq!((target(1).software, target(1).files), (None, vec![runc, crictl]));
     let worker = target(4);
     let urls = |name: &str| Vec::from_iter(worker.files.iter().filter(|it| it.name == name).map(|it| it.url.as_str()));
     assert_eq!((urls("runc"), urls("kubelet")), (vec!["/runc"], vec![FROM_SERVERS]));
+    assert_eq!((urls("crictl.tar").len(), urls("containerd.tar").len()), (0, 1));
+    let kubelet = worker.files.iter().find(|it| it.name == "kubelet").unwrap();
+    assert_eq!((kubelet.sha256.clone(), kubelet.size), ("e".repeat(64), 28));
+    assert_eq!((kubelet.compressed_sha256.clone(), kubelet.compressed_size), (format!("{:064x}", 1), 7));
     assert_eq!(worker.software, Some(SoftwareSource::Bundle));
 }

@@ -100,7 +100,6 @@ async fn bundle_is_installed_once_on_a_stock_machine() {
     for (path, part) in [
         ("/usr/bin/kubeadm", NEW),
         ("/usr/local/bin/kubelet", NEW),
-        ("/usr/local/bin/kubectl", NEW),
         ("/usr/local/bin/containerd-shim-runc-v2", "2.1"),
         ("/usr/local/bin/runc", "runc1"),
         ("/usr/local/bin/crictl", "crictl1"),
@@ -128,6 +127,21 @@ async fn bundle_is_installed_once_on_a_stock_machine() {
     execute(&host, InstallSoftware, &target).await.unwrap();
     assert!(host.exists("/opt/cni/bin/bridge") && host.world().images.contains("r/flannel:1"));
     assert_eq!((pinned(&host).as_str(), calls(&host, &["restart"]).len()), ("r/flannel:1 r/pause:3", 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_control_plane_gets_kubectl_and_decompressed_archives_need_no_gzip() {
+    for control_plane in [false, true] {
+        let (host, mut target) = (mk_stock_machine(), Target { control_plane, ..mk_bundle(NEW, "2.1") });
+        for file in &mut target.files {
+            file.name = file.name.replace(".gz", "");
+        }
+        host.world().files.remove("/usr/bin/gzip");
+        execute(&host, InstallSoftware, &target).await.unwrap();
+        assert_eq!(host.exists("/usr/local/bin/kubectl"), control_plane);
+        assert_eq!((running_containerd(&host).as_deref(), calls(&host, &["-xzf"]).len()), (Some("2.1"), 0));
+        assert_eq!(pinned(&host), "r/flannel:1 r/pause:3");
+    }
 }
 
 #[tokio::test(start_paused = true)]

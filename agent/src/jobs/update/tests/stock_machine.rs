@@ -64,8 +64,10 @@ impl World {
     fn extract(&mut self, archive: &str, directory: &str) {
         let entries: &[&str] = match archive.rsplit('/').next().unwrap() {
             _ if self.file(archive) == "empty" => &[],
-            "containerd.tar.gz" => &["bin/containerd", "bin/containerd-shim-runc-v2", "bin/ctr", "bin/unexpected"],
-            "crictl.tar.gz" => &["crictl"],
+            "containerd.tar.gz" | "containerd.tar" => {
+                &["bin/containerd", "bin/containerd-shim-runc-v2", "bin/ctr", "bin/unexpected"]
+            }
+            "crictl.tar.gz" | "crictl.tar" => &["crictl"],
             _ => &["bridge", "loopback", "unexpected"],
         };
         for entry in entries {
@@ -93,7 +95,7 @@ impl World {
             _ if version == "foreign" => return Some(Err("Exec format error".to_owned())),
             ("kubeadm", ["config", "images", ..]) if version == OLD => output += "r/pause:2",
             ("containerd", ["config", "dump"]) => output = self.file(CONFIG),
-            ("tar", [_, "-xzf", archive, "-C", directory]) => self.extract(archive, directory),
+            ("tar", [_, "-xzf" | "-xf", archive, "-C", directory]) => self.extract(archive, directory),
             ("tar", ["-xOf", archive, _]) => {
                 let entry = |name| json!({ "annotations": { "io.containerd.image.name": name } });
                 output = json!({ "manifests": Vec::from_iter(self.images_in(archive).iter().map(entry)) }).to_string();

@@ -59,9 +59,9 @@ impl Cache {
         unusable(&self.directory, error)
     }
 
-    /// Returns the path and SHA-256 of a release file that matches its pinned or published checksum.
+    /// Returns the path of a release file that matches its pinned or published checksum.
     /// Resumes an interrupted download.
-    pub(super) fn download(&self, release: &Release, console: &mut Console) -> Result<(PathBuf, String), Failure> {
+    pub(super) fn download(&self, release: &Release, console: &mut Console) -> Result<PathBuf, Failure> {
         let Release { name, version, url, checksum_url, pinned } = release;
         let unavailable = |url: &str, why: String| {
             failed(format!("cannot download {url}: {why}")).with_next("check the version, the mirror and the network")
@@ -75,7 +75,7 @@ impl Cache {
         let sha256 = pinned.clone().map_or_else(published, Ok)?;
         let path = self.directory.join(&sha256);
         if has_digest(&path, &sha256) {
-            return Ok((path, sha256));
+            return Ok(path);
         }
         let mut fetch = || {
             let mut command = curl(url);
@@ -85,7 +85,7 @@ impl Cache {
         if path.exists() {
             let before = size(&path);
             match fetch() {
-                Ok(()) if has_digest(&path, &sha256) => return Ok((path, sha256)),
+                Ok(()) if has_digest(&path, &sha256) => return Ok(path),
                 Err(why) if size(&path) > before => return Err(unavailable(url, why)),
                 // The server cannot resume, or the first part is damaged.
                 _ => fs::remove_file(&path).map_err(|error| self.failure(&error))?,
@@ -93,7 +93,7 @@ impl Cache {
         }
         fetch().map_err(|why| unavailable(url, why))?;
         if has_digest(&path, &sha256) {
-            return Ok((path, sha256));
+            return Ok(path);
         }
         fs::remove_file(&path).map_err(|error| self.failure(&error))?;
         let source = if pinned.is_some() { "the file of --checksums" } else { checksum_url };

@@ -57,7 +57,7 @@ impl Reference {
     }
 
     /// Returns the last component of the name, such as `etcd`.
-    fn component(&self) -> &str {
+    pub(super) fn component(&self) -> &str {
         self.path.rsplit('/').next().unwrap_or_default()
     }
 

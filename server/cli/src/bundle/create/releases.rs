@@ -15,7 +15,7 @@ pub(super) const CNI_PLUGINS_VERSION: &str = "1.9.1";
 
 /// A file that an upstream project has released.
 pub(super) struct Release {
-    /// The file's name in the bundle.
+    /// One of [`artifact::RELEASES`].
     pub(super) name: &'static str,
     /// The project's version, with a `v` prefix.
     pub(super) version: String,

@@ -200,3 +200,20 @@ fn digest_reference_keeps_its_manifest_list_and_shared_blobs_are_stored_once() {
     };
     assert_eq!([named(0), named(1)], [json!(["a.io/x:1", of_manifest]), json!([format!("a.io/x@{of_list}"), of_list])]);
 }
+
+#[test]
+fn each_release_is_stored_with_zstd_instead_of_gzip_and_has_both_digests() {
+    let (directory, plain) = (tempfile::tempdir().unwrap(), b"binary".repeat(1000));
+    let mut gzipped = Vec::new();
+    flate2::read::GzEncoder::new(&plain[..], flate2::Compression::fast()).read_to_end(&mut gzipped).unwrap();
+    for name in artifact::RELEASES {
+        let source = if name.ends_with(".gz") { &gzipped[..] } else { &plain[..] };
+        let (file, mut content) = compress(name, source, directory.path()).unwrap();
+        let mut stored = Vec::new();
+        content.read_to_end(&mut stored).unwrap();
+        assert!(ArtifactKind::Bundle.file_names().contains(&file.name.as_str()) && file.size < 100, "{file:?}");
+        assert_eq!((file.sha256, file.size), (sha256(&stored), stored.len() as u64));
+        assert_eq!((file.uncompressed_sha256, file.uncompressed_size), (sha256(&plain), 6000));
+        assert_eq!(zstd::decode_all(&stored[..]).unwrap(), plain);
+    }
+}

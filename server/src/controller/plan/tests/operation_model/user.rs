@@ -487,7 +487,12 @@ impl Model {
         let copies = self.snapshots.keys().map(|id| (id.clone(), true)).collect();
         self.propose(RecordSnapshotCopies { server: 1, copies });
         let (kind, name) = (ArtifactKind::OsImage, OS_IMAGE.to_owned());
-        let file = |name: &&str| ArtifactFile { name: (*name).into(), sha256: "0".repeat(64), size: 7 };
+        let file = |name: &&str| ArtifactFile {
+            name: (*name).into(),
+            sha256: "0".repeat(64),
+            size: 7,
+            ..ArtifactFile::default()
+        };
         let files = kind.file_names().iter().map(file).collect();
         let artifact = Artifact { kind, name, architecture: "x86_64".into(), files };
         assert!(self.propose(AddArtifact { artifact, replace: false, server: 1 }));
