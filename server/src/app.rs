@@ -180,6 +180,7 @@ async fn load_identity(
         simulator: &crate::simulator::Clusters,
         snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
         artifacts: crate::artifacts::Store::new(&config.server.data_dir, config.snapshots.min_free_mib),
+        bandwidth: crate::context::files::Bandwidth::new(config.server.transfer_mib_per_second),
         sign_in: None,
         stopping: shutdown.clone(),
     };

@@ -7,6 +7,7 @@
 //! The replicated state holds only the records; see [`muster_state::record::StoredArtifact`].
 
 pub(crate) mod api;
+mod queue;
 mod reconcile;
 mod wire;
 
@@ -16,7 +17,6 @@ use std::{
 };
 
 use muster_state::{Bytes, State, record::StoredArtifact};
-use tokio::sync::Semaphore;
 
 use crate::{
     context::{
@@ -25,18 +25,15 @@ use crate::{
     },
     peers::backend::SignError,
 };
+use queue::Queue;
 pub use reconcile::reconcile;
-
-/// The maximum number of concurrent downloads by agents. Each buffers about 1 MiB, and a few
-/// saturate the network.
-const DOWNLOADS_MAX: usize = 32;
 
 /// A handle to this server's artifact directory. Cheap to clone.
 #[derive(Clone)]
 pub struct Store {
     files: FileStore,
-    /// Limits concurrent downloads by agents.
-    downloads: Arc<Semaphore>,
+    /// Orders and limits the downloads of agents.
+    downloads: Arc<Queue>,
 }
 
 impl Store {
@@ -44,7 +41,7 @@ impl Store {
     #[must_use]
     pub fn new(data_dir: &Path, min_free_mib: u32) -> Self {
         let files = FileStore::new(data_dir.join("artifacts"), min_free_mib);
-        Self { files, downloads: Arc::new(Semaphore::new(DOWNLOADS_MAX)) }
+        Self { files, downloads: Arc::new(Queue::new()) }
     }
 }
 

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
+use axum::body::Body;
 use axum::extract::{Extension, Path, Query, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -25,6 +26,7 @@ use tower_http::services::ServeFile;
 
 use crate::config::Boot;
 use crate::context::Server;
+use crate::context::files::{Bandwidth, Traffic};
 use crate::releases::Release;
 use crate::web::connection::Download;
 
@@ -160,7 +162,7 @@ async fn file(
     Path((release, file)): Path<(String, String)>,
     request: Request,
 ) -> Response {
-    let Some(found) = pages.0.get().and_then(|server| server.releases.find(&release)) else {
+    let Some((server, found)) = pages.0.get().and_then(|server| Some((server, server.releases.find(&release)?))) else {
         let known: Vec<&str> = pages.releases().iter().map(|release| release.name.as_str()).collect();
         let why = if known.is_empty() {
             NO_FILES.to_owned()
@@ -174,16 +176,27 @@ async fn file(
         return error_response(StatusCode::NOT_FOUND, &why);
     };
     download.mark_started();
-    serve_file(&path, request).await
+    serve_file(server, &path, request).await
 }
 
 /// Responds with the file at `path`, or with the requested range of it.
-async fn serve_file(path: &std::path::Path, request: Request) -> Response {
+async fn serve_file(server: &Server, path: &std::path::Path, request: Request) -> Response {
     // The error type is `Infallible`: failures are reported as HTTP statuses.
     match ServeFile::new(path).with_buf_chunk_size(CHUNK_BYTES).oneshot(request).await {
-        Ok(answer) => answer.into_response(),
+        Ok(answer) => answer.into_response().map(|body| limited(body, server.bandwidth.clone())),
         Err(never) => match never {},
     }
+}
+
+/// Applies the bandwidth limit to `body`.
+fn limited(body: Body, bandwidth: Bandwidth) -> Body {
+    Body::from_stream(futures_util::StreamExt::then(body.into_data_stream(), move |chunk| {
+        let (bandwidth, bytes) = (bandwidth.clone(), chunk.as_ref().map_or(0, |it| it.len()));
+        async move {
+            bandwidth.acquire(Traffic::Boot, bytes).await;
+            chunk
+        }
+    }))
 }
 
 /// Maps a boot loader's architecture name to Linux's. `i386` is treated as x86-64, because iPXE and

@@ -94,6 +94,8 @@ pub struct Server {
     /// How long a learner must keep up with the leader before it receives the data keys and becomes
     /// a voter.
     pub promote_after: Span,
+    /// The total rate at which this server sends files, in MiB per second. 0 means no limit.
+    pub transfer_mib_per_second: u32,
 }
 
 /// The port of each listener. 0 lets the kernel choose a free port, which is useful only in tests.
@@ -188,6 +190,7 @@ impl Default for Server {
             peer_addresses: Vec::new(),
             // This matches Vault's default, and is 3 times the delay of a slow disk or a restart.
             promote_after: Span::seconds(10),
+            transfer_mib_per_second: 0,
         }
     }
 }

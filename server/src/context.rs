@@ -64,6 +64,8 @@ pub struct Server {
     pub snapshots: etcd_backup::Store,
     /// The files of bundles and OS images on this server's disk.
     pub artifacts: artifacts::Store,
+    /// The limit for the files that this server sends.
+    pub(crate) bandwidth: files::Bandwidth,
     /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
     /// Simulates the API servers and etcd of clusters that consist of simulated machines.

@@ -13,14 +13,19 @@ use muster_proto::admin::v1::{
 };
 use muster_proto::join::v1::{ArtifactChunk, GetArtifactFileRequest};
 use muster_state::{
-    State,
+    ClusterId, State,
     command::{AddArtifact, DeleteArtifact},
     record::StoredArtifact,
 };
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
-use super::{ServeError, owners, reconcile::report_copies, reserved_bytes, verified_path, wire};
+use super::{
+    ServeError, owners,
+    queue::{Rank, Turn},
+    reconcile::report_copies,
+    reserved_bytes, verified_path, wire,
+};
 use crate::api::{
     admin::{
         RpcResult,
@@ -32,13 +37,13 @@ use crate::api::{
 };
 use crate::context::{
     OperationError, Server,
-    files::{self, Content, LastUse, VERIFY_EVERY},
+    files::{self, Content, LastUse, Traffic, VERIFY_EVERY},
 };
 
 /// How long one call may download. The agent then calls again and queues behind the others, so that
 /// slow or stalled machines cannot hold all permits.
 const TIME_SLICE: Duration = Duration::from_secs(30);
-/// How long a download waits for a permit before the agent is told to try another server. It is
+/// How long a download waits for its turn before the agent is told to try another server. It is
 /// longer than a time slice, and shorter than the agent's timeout.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(45);
 
@@ -126,42 +131,51 @@ pub(crate) async fn download(
     caller: NodeCaller,
     GetArtifactFileRequest { sha256, offset }: GetArtifactFileRequest,
 ) -> RpcResult<ResponseStream<ArtifactChunk>> {
-    let is_allowed = |state: &State| {
-        let node = state.nodes.get(&caller.id);
-        node.is_some_and(|it| it.placement().is_some() && it.locked.is_none() && it.owns_key(&caller.key))
+    let rank_if_allowed = |state: &State| {
+        let node = state.nodes.get(&caller.id).filter(|it| it.locked.is_none() && it.owns_key(&caller.key));
+        node.and_then(|node| Rank::of(state, node))
     };
     // The server that sent the machine its instruction may be ahead of this one.
-    if !server.store.read(|state| is_allowed(state) && owners(state, &sha256).next().is_some()) {
+    if !server.store.read(|state| rank_if_allowed(state).is_some() && owners(state, &sha256).next().is_some()) {
         server.store.confirm().await.map_err(|error| read_status(&error))?;
     }
-    if !server.store.read(is_allowed) {
+    let Some(rank) = server.store.read(rank_if_allowed) else {
         return Err(Status::permission_denied("only an approved node that is not locked may download files"));
-    }
+    };
     let own = server.clone();
     Ok(stream::start_transfer(&server.stopping, move |reader| async move {
-        send_time_slice(&own, &sha256, offset, &reader).await
+        send_time_slice(&own, rank, &sha256, offset, &reader).await
     }))
 }
 
 async fn send_time_slice(
     server: &Server,
+    rank: (ClusterId, Rank),
     sha256: &str,
     offset: u64,
     reader: &StreamSender<ArtifactChunk>,
 ) -> Result<(), Status> {
     let path = verified_path(server, sha256).await.map_err(|error| to_status(&error))?;
-    let Ok(Ok(_permit)) = timeout(QUEUE_TIMEOUT, server.artifacts.downloads.acquire()).await else {
+    let Ok(turn) = timeout(QUEUE_TIMEOUT, server.artifacts.downloads.turn(rank)).await else {
         return Err(Status::resource_exhausted(format!("server {} is busy with other downloads", server.id)));
     };
-    let sent = timeout(TIME_SLICE, send_from(path, offset, reader)).await;
+    let sent = timeout(TIME_SLICE, send_from(server, &turn, path, offset, reader)).await;
     sent.unwrap_or(Ok(())).map_err(|error| to_status(&error))
 }
 
-async fn send_from(path: PathBuf, mut offset: u64, reader: &StreamSender<ArtifactChunk>) -> Result<(), ServeError> {
+async fn send_from(
+    server: &Server,
+    turn: &Turn<'_>,
+    path: PathBuf,
+    mut offset: u64,
+    reader: &StreamSender<ArtifactChunk>,
+) -> Result<(), ServeError> {
     loop {
         let data = files::read(path.clone(), offset).await?;
         offset += data.len() as u64;
-        if data.is_empty() || reader.send(ArtifactChunk { data }).await.is_err() {
+        server.bandwidth.acquire(Traffic::Software, data.len()).await;
+        // The agent takes a stream without data for a fault, so a turn has at least 1 chunk.
+        if data.is_empty() || reader.send(ArtifactChunk { data }).await.is_err() || turn.must_yield() {
             return Ok(());
         }
     }

@@ -57,7 +57,7 @@ pub(super) async fn file(
     match artifacts::verified_path(server, &file.sha256).await {
         Ok(path) => {
             download.mark_started_with_size(file.size);
-            serve_file(&path, request).await
+            serve_file(server, &path, request).await
         }
         Err(error) => error_response(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
     }

@@ -23,6 +23,7 @@ pub(super) const KNOWN: [(&str, &[&str]); 9] = [
             "user_urls",
             "peer_addresses",
             "promote_after",
+            "transfer_mib_per_second",
         ],
     ),
     ("server.ports", &["enrolment", "nodes", "users", "peers", "http"]),

@@ -65,6 +65,8 @@ user_urls = {user_urls}
 peer_addresses = {peer_addresses}
 # How long a learner must keep up before it gets the data keys and becomes a voter.
 promote_after = {promote_after}
+# Total rate at which this server sends bundles, OS images, boot files and etcd snapshots. 0: no limit.
+transfer_mib_per_second = {transfer_rate}
 
 [server.ports]
 enrolment = {enrolment}
@@ -84,6 +86,7 @@ http = {http}
         user_urls = list(&server.user_urls),
         peer_addresses = list(&server.peer_addresses),
         promote_after = quoted(&server.promote_after.to_string()),
+        transfer_rate = server.transfer_mib_per_second,
     )
 }
 

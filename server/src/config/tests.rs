@@ -16,6 +16,7 @@ fn mk_full() -> Config {
     config.server.enrolment_urls = vec!["a.prod:9443".to_owned(), "[2001:db8::1]:9443".to_owned()];
     config.server.node_urls = vec!["10.0.0.5:9444".to_owned()];
     config.server.user_urls = vec!["a.prod:9445".to_owned()];
+    config.server.transfer_mib_per_second = 50;
     config.discovery = Https {
         port: Some(9447),
         url: Some("join.prod:443".to_owned()),

@@ -4,6 +4,7 @@
 //! feature has its own [`FileStore`] in its own directory, so that a request for one kind of file
 //! cannot reach the other. The feature decides who may read a file, and how long it is kept.
 
+mod bandwidth;
 mod replication;
 mod store;
 
@@ -18,6 +19,7 @@ use aws_lc_rs::digest;
 use muster_common::files;
 use rustix::io::Errno;
 
+pub(crate) use bandwidth::{Bandwidth, Traffic};
 pub(crate) use replication::{MissingFile, Pacer, read_from_peer};
 pub(crate) use store::{Content, FileStore, LastUse, StoredFile, VERIFY_BEFORE_SERVING, VERIFY_EVERY};
 

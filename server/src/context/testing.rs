@@ -70,6 +70,7 @@ impl TestServer {
             simulator: &crate::simulator::Clusters,
             snapshots: etcd_backup::Store::new(temp_dir.path(), 1024, 0),
             artifacts: crate::artifacts::Store::new(temp_dir.path(), 0),
+            bandwidth: super::files::Bandwidth::new(0),
             sign_in: None,
             stopping: CancellationToken::new(),
         };

@@ -25,7 +25,7 @@ use crate::api::{
 };
 use crate::{
     api::caller,
-    context::{OperationError, Server},
+    context::{OperationError, Server, files::Traffic},
 };
 
 pub(crate) fn take(
@@ -87,6 +87,7 @@ pub(crate) fn download(server: &Server, caller: caller::NodeCaller) -> Response<
             // After an error, the agent retries, and this server then chooses a copy again.
             let chunks = download.next_chunks().await.map_err(|error| Status::unavailable(format!("{error:#}")))?;
             for sealed in chunks {
+                own.bandwidth.acquire(Traffic::Recovery, sealed.ciphertext.len()).await;
                 reader.send(SnapshotPart { enc: sealed.enc, ciphertext: sealed.ciphertext }).await?;
             }
         }
@@ -105,6 +106,7 @@ pub(crate) fn export(
         while !export.is_finished() {
             let data = export.next_chunk().await.map_err(|error| Status::data_loss(format!("{error:#}")))?;
             let whole = export.is_finished().then(|| render_snapshot(&own, &export.snapshot));
+            own.bandwidth.acquire(Traffic::Recovery, data.len()).await;
             reader.send(EtcdSnapshotPart { data, whole }).await?;
         }
         Ok(())

@@ -23,7 +23,7 @@ use crate::api::admin::{
 };
 use crate::{
     api::{caller, status::read_status},
-    context::{OperationError, Server},
+    context::{OperationError, Server, files::Traffic},
     enrolment::{api::tokens, wire::token},
     fleet::backup,
     nodes::wire::parse_fingerprint,
@@ -148,17 +148,18 @@ pub(crate) async fn take_backup(
     // Checking the etcd snapshots can exceed the RPC timeout, so it runs inside the stream.
     Ok(stream::start_transfer(&server.stopping, move |reader| async move {
         let backup = Box::pin(backup::build(&own, recipient, body.with_snapshots)).await?;
-        Box::pin(feed(backup, reader)).await
+        Box::pin(feed(&own, backup, reader)).await
     }))
 }
 
-async fn feed(backup: backup::Backup, reader: StreamSender<BackupPart>) -> Result<(), tonic::Status> {
+async fn feed(server: &Server, backup: backup::Backup, reader: StreamSender<BackupPart>) -> Result<(), tonic::Status> {
     let backup::Backup { mut content, missing, .. } = backup;
     for cluster in missing {
         reader.send(BackupPart { part: Some(Part::SnapshotMissing(cluster)) }).await?;
     }
     while let Some(chunk) = content.next().await {
         let chunk = chunk.map_err(|error| tonic::Status::data_loss(format!("{error:#}")))?;
+        server.bandwidth.acquire(Traffic::Recovery, chunk.len()).await;
         reader.send(BackupPart { part: Some(Part::Chunk(chunk)) }).await?;
     }
     Ok(())

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::admin::v1::UploadArtifactFileRequest;
@@ -123,6 +124,31 @@ fn bundle_is_verified_resumed_replicated_repaired_and_deleted() -> Result<()> {
         let files = fleet.servers.iter().flat_map(|server| fs::read_dir(server.data_dir().join("artifacts")).unwrap());
         files.into_iter().next().map_or(Ok(()), |left| Err(format!("{left:?}")))
     })
+}
+
+#[test]
+fn bandwidth_limit_applies_to_agents_and_to_network_boot() -> Result<()> {
+    let (mut server, runtime, directory) = (Server::bootstrap()?, Runtime::new()?, tempfile::tempdir()?);
+    let settings = fs::read_to_string(server.settings_file())?;
+    fs::write(server.settings_file(), settings.replace("[server]\n", "[server]\ntransfer_mib_per_second = 1\n"))?;
+    server.kill_and_restart()?;
+    let images = content("images.tar");
+    for name in ["vmlinuz", "initrd.img", "disk.raw.zst"] {
+        fs::write(directory.path().join(name), &images)?;
+    }
+    server.done(&["os-image", "upload", "debian", directory.path().to_str().unwrap(), "--arch=x86_64"])?;
+    ClusterFile::new("prod")
+        .pool("cp", "control-plane", "bound", &["cp1"])
+        .pool("w", "worker", "token", &[])
+        .apply(&server)?;
+    let token = server.done(&["token", "create", "--pool=w", "-q"])?;
+    let node = runtime.block_on(Applicant::new("w1")?.admitted(&server, token.trim()))?;
+
+    let started = Instant::now();
+    ensure!(runtime.block_on(download(&server, &node, 0))? == images);
+    ensure!(server.http("/boot/images/debian/x86_64/initrd.img")?.1.into_bytes() == images);
+    ensure!(started.elapsed() > Duration::from_secs(4), "5 MiB took {:?}", started.elapsed());
+    Ok(())
 }
 
 #[test]

@@ -7,7 +7,7 @@ use muster_state::{Bytes, record::AuditRecord};
 
 use crate::{artifacts, audit::log, etcd_backup};
 use crate::{
-    context::Server,
+    context::{Server, files::Traffic},
     peers::{
         backend::{Backend, FileRequest, ServerInfo, SignError},
         leader::{Progress, has_known_leader},
@@ -49,10 +49,12 @@ impl Backend for Server {
 
     fn read_file(&self, from: u64, request: FileRequest) -> BoxFuture<'_, Result<Bytes, SignError>> {
         Box::pin(async move {
-            match request {
+            let chunk = match request {
                 FileRequest::EtcdSnapshot { id, offset } => etcd_backup::read_for(self, from, id, offset).await,
                 FileRequest::Artifact { sha256, offset } => artifacts::read_for_peer(self, &sha256, offset).await,
-            }
+            }?;
+            self.bandwidth.acquire(Traffic::Recovery, chunk.0.len()).await;
+            Ok(chunk)
         })
     }
 }

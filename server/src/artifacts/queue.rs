@@ -1,0 +1,126 @@
+//! Orders the downloads of agents, so that the machine that its cluster waits for gets the link first.
+//! A download yields only to those of its own cluster.
+
+use muster_state::{ClusterId, NodeId, State, record::Node};
+use tokio::sync::{Semaphore, SemaphorePermit, watch};
+
+/// The maximum number of concurrent downloads by workers, and also by control planes. Each buffers
+/// about 1 MiB, and a few saturate the network.
+const DOWNLOADS_MAX: usize = 32;
+
+/// A machine's place in the order of its cluster's downloads. The lowest goes first.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Rank {
+    /// The control plane that must run `kubeadm init`, because it has the endpoint's address.
+    Init,
+    /// Another control plane of a cluster that has not formed. The first that is ready may form it.
+    InitCandidate(NodeId),
+    ControlPlane,
+    Worker,
+}
+
+impl Rank {
+    /// Returns the node's cluster and its rank there, or `None` if the node is not approved.
+    pub(super) fn of(state: &State, node: &Node) -> Option<(ClusterId, Self)> {
+        let cluster = state.clusters.get(&node.placement()?.cluster)?;
+        let rank = if !node.is_control_plane() {
+            Self::Worker
+        } else if cluster.initialised {
+            Self::ControlPlane
+        } else if node.facts.addresses.iter().any(|address| address == cluster.spec.endpoint_host()) {
+            Self::Init
+        } else {
+            Self::InitCandidate(node.id.clone())
+        };
+        Some((cluster.id.clone(), rank))
+    }
+}
+
+/// The downloads from one server.
+pub(super) struct Queue {
+    worker_permits: Semaphore,
+    control_plane_permits: Semaphore,
+    /// The running downloads of control planes.
+    running: watch::Sender<Vec<(ClusterId, Rank)>>,
+}
+
+/// The permission for one download, until it is dropped.
+pub(super) struct Turn<'a> {
+    queue: &'a Queue,
+    own: (ClusterId, Rank),
+    _permit: SemaphorePermit<'a>,
+}
+
+fn is_outranked(running: &[(ClusterId, Rank)], own: &(ClusterId, Rank)) -> bool {
+    running.iter().any(|(cluster, rank)| *cluster == own.0 && *rank < own.1)
+}
+
+impl Queue {
+    pub(super) fn new() -> Self {
+        Self {
+            worker_permits: Semaphore::new(DOWNLOADS_MAX),
+            control_plane_permits: Semaphore::new(DOWNLOADS_MAX),
+            running: watch::Sender::default(),
+        }
+    }
+
+    /// Waits until a machine with this cluster and rank may download.
+    pub(super) async fn turn(&self, own: (ClusterId, Rank)) -> Turn<'_> {
+        let (is_worker, mut running) = (own.1 == Rank::Worker, self.running.subscribe());
+        let permits = if is_worker { &self.worker_permits } else { &self.control_plane_permits };
+        loop {
+            let permit = permits.acquire().await.expect("the semaphore is never closed");
+            if !is_outranked(&running.borrow_and_update(), &own) {
+                if !is_worker {
+                    self.running.send_modify(|all| all.push(own.clone()));
+                }
+                return Turn { queue: self, own, _permit: permit };
+            }
+            // Other clusters can use the permit meanwhile.
+            drop(permit);
+            running.changed().await.expect("the queue holds the sender");
+        }
+    }
+}
+
+impl Turn<'_> {
+    /// Checks whether the download must end, because a machine with a lower rank has started one.
+    pub(super) fn must_yield(&self) -> bool {
+        is_outranked(&self.queue.running.borrow(), &self.own)
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.queue.running.send_if_modified(|all| {
+            let Some(at) = all.iter().position(|it| *it == self.own) else { return false };
+            all.swap_remove(at);
+            true
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn control_plane_passes_a_full_queue_and_holds_back_only_its_own_cluster() {
+        let queue = Queue::new();
+        let turn = |cluster: &str, rank: Rank| Box::pin(queue.turn((ClusterId::from(cluster), rank)));
+        let mut workers: Vec<_> = (0..DOWNLOADS_MAX).map(|_| turn("a", Rank::Worker).now_or_never().unwrap()).collect();
+        assert!(turn("b", Rank::Worker).now_or_never().is_none() && !workers[0].must_yield());
+
+        let second = turn("a", Rank::InitCandidate("n2".into())).now_or_never().unwrap();
+        let first = turn("a", Rank::Init).now_or_never().unwrap();
+        assert_eq!([&first, &second, &workers[0]].map(Turn::must_yield), [false, true, true]);
+        drop(workers.pop());
+        let mut waiting = turn("a", Rank::Worker);
+        assert!(waiting.as_mut().now_or_never().is_none());
+        assert!(turn("b", Rank::Worker).now_or_never().is_some());
+        drop((first, second));
+        assert!(waiting.now_or_never().is_some());
+    }
+}
