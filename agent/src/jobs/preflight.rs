@@ -79,6 +79,7 @@ impl Kubeadm {
             report.api_server_version = change_detection::api_server_version(host);
             report.signing_duration = change_detection::signing_duration(host);
             report.upgraded_ms = change_detection::upgraded_ms(host);
+            report.kubelet_flags_digest = change_detection::kubelet_flags_digest(host);
             Box::pin(self.add_configuration_to(&mut report)).await;
             report.findings.extend(ca_bundles::finding(host));
             report.findings.extend(Box::pin(reboot::finding(host, &self.reboot_cache)).await);

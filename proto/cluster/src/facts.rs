@@ -122,6 +122,9 @@ fields! {
         /// When `kubeadm upgrade` last ran on the machine, in Unix milliseconds by the machine's
         /// clock. 0 if it has never run.
         upgraded_ms: u64 = ("", No),
+        /// The SHA-256 of the names of a joined node's kubelet flags. A new kubelet accepts either
+        /// all nodes with the same digest or none.
+        kubelet_flags_digest: String = ("", No),
         /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
         /// responds.
         container_runtime: String = ("Runtime", No),

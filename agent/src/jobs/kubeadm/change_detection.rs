@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::Kubeadm;
-use crate::host::{Host, manifests};
+use crate::host::{Host, content, manifests};
 
 /// The kubelet configuration file that kubeadm writes.
 pub(crate) const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
@@ -15,6 +15,24 @@ const BACKUPS: (&str, [&str; 2]) = ("/etc/kubernetes/tmp", ["kubeadm-backup-mani
 
 /// The file with the kubelet flags that kubeadm generates.
 pub(crate) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
+
+/// The environment files from which kubeadm's systemd unit reads kubelet flags.
+pub(crate) const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
+
+/// Returns the flag names in an environment file.
+pub(crate) fn flags(text: &str) -> impl Iterator<Item = &str> {
+    let words = text
+        .lines()
+        .filter(|line| !line.trim_start().starts_with('#'))
+        .flat_map(|line| line.split([' ', '"', '\'', '=']));
+    words.filter(|word| word.len() > 2 && word.starts_with("--"))
+}
+
+/// Returns the SHA-256 of the flag names in each of [`FLAG_FILES`]. Their values differ between nodes.
+pub(crate) fn kubelet_flags_digest(host: &dyn Host) -> String {
+    let names = FLAG_FILES.map(|file| flags(&content::read_text(host, file)).collect::<String>());
+    content::sha256(names.join("\n").as_bytes())
+}
 
 /// Returns the backup directories left by `kubeadm upgrade`.
 fn backups(host: &dyn Host) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use crate::host::change_hash;
 use crate::jobs::kubeadm::Kubeadm;
-use crate::jobs::kubeadm::change_detection::KUBELET_CONFIG;
+use crate::jobs::kubeadm::change_detection::{FLAG_FILES, KUBELET_CONFIG};
 use crate::jobs::reboot;
 
 /// The binaries whose versions appear in the preflight report.
@@ -20,6 +20,7 @@ impl Kubeadm {
         let in_directory =
             |dir| host.files(dir).unwrap_or_default().into_iter().map(move |name| format!("{dir}/{name}"));
         let mut paths: Vec<String> = MONITORED_DIRS.into_iter().flat_map(in_directory).collect();
+        paths.extend(FLAG_FILES.map(str::to_owned));
         paths.sort_unstable();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let programs = PROGRAMS.map(|program| host.program_stamp(program));

@@ -16,7 +16,7 @@ use crate::host::commands::first_line;
 use crate::host::content::read_text;
 use crate::host::static_pods::{PODS, Pod};
 use crate::jobs::configuration::{Scope, manifest};
-use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, KUBELET_FLAGS};
+use crate::jobs::kubeadm::change_detection::{FLAG_FILES, KUBELET_CONFIG, KUBELET_FLAGS, flags};
 use crate::jobs::kubeadm::logs;
 use crate::jobs::{done, failed, map_failure_message, write_failure};
 use crate::report::{JobResult, NodeObservation, Observations};
@@ -26,8 +26,6 @@ const OLD_KUBELET: &str = "/var/lib/muster-upgrade/old/kubelet";
 /// The name of the checkpoint file that lists the static Pods to restart together with the kubelet.
 /// Its existence also shows that the replacement of the kubelet binary has begun.
 const PODS_TERMINATED: &str = "pods";
-/// The environment files from which kubeadm's systemd unit reads kubelet flags.
-const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 /// An obsolete kubelet flag that `kubeadm upgrade` automatically removes from `kubeadm-flags.env`.
 const REMOVED_BY_KUBEADM: &str = "--pod-infra-container-image";
 /// The first minor version whose kubelet refuses cgroup v1 by default.
@@ -41,15 +39,6 @@ const REPORT_LIMIT: Duration = Duration::from_secs(20);
 const STABLE_TIME: Duration = Duration::from_secs(5);
 /// The interval between checks of systemd's restart counter.
 const CRASH_POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Returns the flag names in an environment file.
-fn flags(text: &str) -> impl Iterator<Item = &str> {
-    let words = text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with('#'))
-        .flat_map(|line| line.split([' ', '"', '\'', '=']));
-    words.filter(|word| word.len() > 2 && word.starts_with("--"))
-}
 
 impl Upgrade<'_> {
     /// Checks whether the binary `kubelet` supports `flag`.

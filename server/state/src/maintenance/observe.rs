@@ -1,5 +1,7 @@
 //! Builds the maintenance planner's input from the records of a cluster and its nodes.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::{
     JobKinds,
     enums::Reboot,
@@ -18,7 +20,7 @@ use crate::{
     command::Publication,
     configuration::Expected,
     disruption::{Override, Rule, control_planes::why_down},
-    record::{Cluster, JobKind, Node, Pool, Role},
+    record::{Cluster, JobKind, JobState, Node, Pool, Role},
 };
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
@@ -29,9 +31,30 @@ const SYNC_FRESH_MS: u64 = 15_000;
 const TRUSTED_MS: u64 = 60_000;
 /// The minimum time between reboots of a machine that still reports that it needs one.
 const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
+/// How long before an upgrade a `check-update` job counts as part of its plan.
+const CHECK_FRESH_MS: u64 = 15 * 60_000;
 
 fn jobs<const N: usize>(all: [(JobKind, bool); N]) -> JobKinds {
     all.into_iter().filter_map(|(kind, is_needed)| is_needed.then_some(kind)).collect()
+}
+
+/// Marks the workers whose `prepare-update` is unlikely to find a problem of its own: they have passed
+/// `check-update`, have no local changes, and are like an earlier worker in what else that job checks.
+fn allow_late_downloads(upgrade: &Rollout, nodes: &[&Node], machines: &mut [Machine]) {
+    let mut seen = BTreeSet::new();
+    for (node, machine) in nodes.iter().zip(machines) {
+        let downloads = machine.needs.contains(JobKind::UpdateKubelet) && !node.upgrades_by_reboot();
+        let is_eligible = downloads && !machine.is_control_plane() && machine.agent == Agent::Ready;
+        let Some(report) = node.preflight.as_ref().filter(|_| is_eligible) else { continue };
+        let software = [&report.kubelet_version, &report.kubelet_flags_digest, &report.container_runtime];
+        let is_first = seen.insert((machine.pool, &node.facts.architecture, &report.kernel, software));
+        let check = node.jobs.iter().rfind(|job| job.kind == JobKind::CheckUpdate);
+        let check = check.filter(|job| upgrade.began_ms.saturating_sub(job.created_ms) < CHECK_FRESH_MS);
+        machine.may_download_late = !is_first
+            && check.is_some_and(|job| job.state == JobState::Done)
+            && report.drift.is_empty()
+            && report.drift_error.is_empty();
+    }
 }
 
 impl ClusterMaintenance {
@@ -230,8 +253,11 @@ impl State {
 
     pub(super) fn view_of(&self, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> View {
         let (record, needs) = (&cluster.maintenance, cluster.needs());
-        let machines: Vec<Machine> =
+        let mut machines: Vec<Machine> =
             nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
+        if let Some(upgrade) = record.running().filter(|it| it.generation().is_none()) {
+            allow_late_downloads(upgrade, nodes, &mut machines);
+        }
         let pools = self.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
         let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];
         View {
@@ -329,6 +355,7 @@ impl State {
                 Some(_) | None => UpdateResult::None,
             },
             needs_key_check: cluster.needs_key_check(node, now_ms),
+            may_download_late: false,
             request: cluster.request_of(node, now_ms),
             cycle: self.cycle_view(cluster, node, now_ms),
             task: self.task(node, now_ms),

@@ -40,6 +40,8 @@ struct History {
     are_leases_stuck: bool,
     /// Whether an add-on is rolling out.
     are_addons_rolling: bool,
+    /// Whether the workers have passed the check of the upgrade, so that they may download late.
+    is_checked: bool,
     versions_left: u32,
     is_calm: bool,
 }
@@ -63,7 +65,7 @@ fn is_in_cycle(machine: &Machine) -> bool {
 
 impl History {
     fn new(seed: u64) -> Self {
-        let mut new = Self { chance: seed, ..Self::default() };
+        let mut new = Self { chance: seed, is_checked: seed.is_multiple_of(2), ..Self::default() };
         new.view.budgets = vec![1, 1 + new.random_below(3), 1 + new.random_below(2)];
         (0..1 + new.random_below(3)).for_each(|_| new.add(0));
         (0..new.random_below(8)).for_each(|at| new.add(1 + usize::from(at % 3 == 2)));
@@ -92,6 +94,8 @@ impl History {
     fn add(&mut self, pool: usize) {
         let (control_plane, diskless) = (pool == 0, pool > 0 && self.is_one_in(5));
         let mut machine = Machine { pool, control_plane, diskless, able: true, ..Machine::default() };
+        machine.may_download_late =
+            self.is_checked && !control_plane && self.view.machines.iter().any(|it| it.pool == pool);
         if self.view.stage.is_some() && !self.is_one_in(3) {
             machine.needs = needs(&machine);
         }
@@ -296,7 +300,8 @@ impl History {
     fn make(&mut self, next: Move) {
         match next {
             Move::EnterStage(stage) => {
-                let is_fetched = self.view.machines.iter().all(|it| !it.needs.fetch);
+                let is_fetched =
+                    self.view.machines.iter().all(|it| !it.needs.fetch || (it.may_download_late && it.able));
                 assert!(stage != Stage::Snapshot || is_fetched, "some machines have not fetched their binaries");
                 if stage == Stage::Prepare && self.view.etcd == Etcd::Old {
                     self.view.has_etcd_step = true;

@@ -72,3 +72,53 @@ fn upgrade_of_a_bundle_pool_takes_its_files_from_the_bundle_unless_the_release_h
     assert_eq!((kubelet.compressed_sha256.clone(), kubelet.compressed_size), (format!("{:064x}", 1), 7));
     assert_eq!(worker.software, Some(SoftwareSource::Bundle));
 }
+
+/// Starts an upgrade of a cluster with 5 workers, after a check that all but `failing` pass. `change`
+/// edits the last worker's report.
+fn checked_upgrade(failing: Option<u8>, change: fn(&mut RecordHello)) -> Fleet {
+    let mut world = World::busy();
+    for machine in 7..=9 {
+        world.worker(machine);
+    }
+    let mut fleet = Fleet::from_world(world);
+    fleet.send_hello(&id(9), OLD, change);
+    fleet.world.done(check(&[NEW]));
+    for machine in [1, 2, 3, 4, 5, 7, 8, 9] {
+        let job = checks(&fleet, machine).remove(0);
+        fleet.end(&job, if failing == Some(machine) { failed("no space") } else { done(None) });
+    }
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run_to(&id(1), JobKind::UpdateControlPlane);
+    fleet
+}
+
+#[test]
+fn workers_download_two_batches_ahead_of_the_rollout() {
+    let mut fleet = checked_upgrade(None, |_| {});
+    assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4, 5].map(id));
+    fleet.run_to(&id(5), JobKind::UpdateKubelet);
+    let prepared = fleet.jobs(JobKind::PrepareUpdate);
+    assert!(prepared.contains(&id(7)) && !prepared.contains(&id(9)), "{prepared:?}");
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::UpdateKubelet).len(), fleet.waits()), (8, vec![]));
+}
+
+#[test]
+fn worker_that_differs_or_has_not_passed_its_check_is_prepared_before_the_first_disruption() {
+    for fleet in [
+        checked_upgrade(Some(9), |_| {}),
+        checked_upgrade(None, |hello| hello.facts.architecture = "aarch64".into()),
+        checked_upgrade(None, |hello| hello.preflight.kubelet_flags_digest = "other".into()),
+        checked_upgrade(None, |hello| hello.preflight.drift_error = "unknown".into()),
+    ] {
+        assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4, 5, 9].map(id));
+    }
+}
+
+#[test]
+fn worker_that_is_down_and_uses_up_the_budget_does_not_wait_for_its_turn_to_download() {
+    let mut fleet = checked_upgrade(None, |_| {});
+    fleet.not_ready = vec![fleet.world.node(&id(9)).label()];
+    fleet.run_to(&id(9), JobKind::UpdateKubelet);
+    assert!(!fleet.jobs(JobKind::PrepareUpdate).contains(&id(8)));
+}

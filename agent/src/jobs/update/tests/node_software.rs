@@ -358,3 +358,13 @@ async fn update_check_uses_the_declared_sizes_of_files_on_the_servers() {
     let failure = execute(&host, JobKind::CheckUpdate, &target).await.unwrap_err();
     assert!(failure.message.contains("need 180 MiB free") && calls(&host, &["curl"]).is_empty(), "{failure:?}");
 }
+
+#[test]
+fn digest_of_the_kubelet_flags_depends_only_on_their_names() {
+    let [first, second, other] = ["--node-ip=a", "--node-ip=b", "--node-ip=a --gone"].map(|flags| {
+        let host = mk_stock_machine();
+        host.world().write("/etc/default/kubelet", &format!("KUBELET_EXTRA_ARGS={flags}"));
+        crate::jobs::kubeadm::change_detection::kubelet_flags_digest(&*host)
+    });
+    assert!(first == second && first != other);
+}

@@ -1,5 +1,7 @@
 //! Plans a rollout from its list of passes.
 
+use std::collections::BTreeMap;
+
 use super::Planner;
 use crate::{
     disruption::{Disruption, Override, Rule},
@@ -10,6 +12,10 @@ use crate::{
     },
     record::JobKind,
 };
+
+/// The number of batches of `maxUnavailable` workers that a pool prepares ahead of its drains. With 2,
+/// a download can take longer than a maintenance cycle without delaying the rollout.
+const BATCHES_AHEAD: u32 = 2;
 
 /// What a rollout does after the users' requests have been planned.
 #[derive(PartialEq)]
@@ -79,16 +85,36 @@ impl<'a> Planner<'a> {
         self.machines().filter(move |(_, it)| pass.includes(it))
     }
 
-    /// Plans the jobs of a pass that drains no node. Returns `true` if no node needs the job.
+    /// Returns for each machine, by index, whether its download waits for the rollout to come closer.
+    fn deferred_downloads(&self) -> Vec<bool> {
+        let mut queues = BTreeMap::new();
+        let is_deferred = |it: &Machine| {
+            let may_wait = it.may_download_late && it.activity == Activity::Idle && !it.is_updating();
+            let is_busy = it.is_in_cycle() || it.request.is_some() || it.leaving.is_some();
+            if is_busy || it.agent != Agent::Ready || !it.needs.contains(JobKind::UpdateKubelet) {
+                return may_wait;
+            }
+            // Machines that `start_cycle` treats differently queue separately. Otherwise the only one
+            // that may start, such as the one that is down, could wait behind those that may not.
+            let class = (it.pool, it.availability as u8, it.health as u8, it.exemption as u8);
+            let place = queues.entry(class).or_insert(0_u32);
+            *place += 1;
+            may_wait && *place > self.view.pools[it.pool].usage.budget.max(1).saturating_mul(BATCHES_AHEAD)
+        };
+        self.view.machines.iter().map(is_deferred).collect()
+    }
+
+    /// Plans the jobs of a pass that drains no node. Returns `true` if no node needs the job now.
     fn run_pass(&mut self, pass: &Pass, rollout: &RolloutView) -> bool {
         let Some(job) = pass.job.filter(|_| self.pending(pass).next().is_some()) else { return true };
         if pass.disruption.is_none() {
             // Such a job may start outside a window, and after a failure.
             let is_paused = self.view.violations.iter().any(|rule| *rule != Rule::Window);
-            for (at, _) in self.pending(pass).filter(|(_, it)| !it.is_at_work()) {
+            let deferred = self.deferred_downloads();
+            for (at, _) in self.pending(pass).filter(|(at, it)| !deferred[*at] && !it.is_at_work()) {
                 if is_paused { self.wait(Wait::Paused) } else { self.start_job(at, job, &[]) }
             }
-            return self.pending(pass).all(|(_, it)| it.agent == Agent::Joining);
+            return self.pending(pass).all(|(at, it)| deferred[at] || it.agent == Agent::Joining);
         }
         let is_sequential = pass.nodes == Nodes::ControlPlanes;
         let is_running = self.machines().any(|(_, it)| it.activity == Activity::Running(job));

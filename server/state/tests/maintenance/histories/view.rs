@@ -33,6 +33,7 @@ pub(super) struct Cluster {
 pub(super) struct Machine {
     pub(super) control_plane: bool,
     pub(super) diskless: bool,
+    pub(super) may_download_late: bool,
     pub(super) able: bool,
     pub(super) down: bool,
     pub(super) has_blocking_peer: bool,
@@ -155,6 +156,7 @@ impl Cluster {
             pool: it.pool,
             role: if it.control_plane { Role::ControlPlane } else { Role::Worker },
             needs_key_check: false,
+            may_download_late: it.may_download_late && it.able,
             task: None,
             recovery: None,
         }
