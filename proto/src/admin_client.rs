@@ -4,8 +4,8 @@ use tonic::transport::Channel;
 
 use crate::admin::v1;
 
-/// The maximum size of a response, in bytes. A list of 10,000 nodes with their facts and join steps is
-/// about 30 MiB.
+/// The maximum size of a response, in bytes. A page of 1,000 nodes or clusters with large reports
+/// or specs exceeds the default of 4 MiB.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
 /// A client of `muster.admin.v1`. Cheap to clone.

@@ -275,7 +275,7 @@ async fn run_scenario(
 
 async fn nodes(session: &Session, cluster: &str) -> anyhow::Result<Vec<Node>> {
     let request = ListNodesRequest { cluster: cluster.into(), ..ListNodesRequest::default() };
-    Ok(session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items)
+    Ok(session.nodes(&request).await?)
 }
 
 fn spec(cluster: &str, args: &DemoArgs) -> ClusterSpec {

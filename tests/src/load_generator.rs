@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use muster_agent::clients::connection::connect_server;
 use muster_proto::AdminClient;
-use muster_proto::admin::v1::{CreateTokenRequest, ListTokensRequest, RenewTokenRequest};
+use muster_proto::admin::v1::{CreateTokenRequest, RenewTokenRequest};
 use muster_trust::{Anchor, client_config};
 use rustls::ClientConfig;
 use tokio::task::JoinSet;
@@ -122,8 +122,7 @@ impl LoadGenerator {
         user.is_pinned = true;
         // Read barrier: a server that acknowledges a write has applied it and all earlier ones.
         user.make_token(&self.shared).await?;
-        let listed = user.client().await?.tokens().list_tokens(ListTokensRequest::default()).await?.into_inner();
-        let stored: BTreeSet<String> = listed.items.into_iter().map(|token| token.id).collect();
+        let stored = crate::users::token_ids(&user.client().await?).await?;
         let lost: Vec<_> = expected.difference(&stored).collect();
         ensure!(lost.is_empty(), "{} of {} acknowledged tokens are lost: {lost:?}", lost.len(), expected.len());
         Ok(expected.len())

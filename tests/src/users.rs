@@ -182,8 +182,20 @@ async fn connected(server: &Server) -> Result<AdminClient> {
 
 /// Returns the IDs of the tokens that `server` lists.
 async fn listed(server: &Server) -> Result<BTreeSet<String>> {
-    let listed = connected(server).await?.tokens().list_tokens(ListTokensRequest::default()).await?.into_inner();
-    Ok(listed.items.into_iter().map(|token| token.id).collect())
+    token_ids(&connected(server).await?).await
+}
+
+/// Returns the IDs of the tokens on all pages of the list.
+pub(crate) async fn token_ids(client: &AdminClient) -> Result<BTreeSet<String>> {
+    let (mut ids, mut request) = (BTreeSet::new(), ListTokensRequest::default());
+    loop {
+        let page = client.tokens().list_tokens(request.clone()).await?.into_inner();
+        ids.extend(page.items.into_iter().map(|token| token.id));
+        if page.next_page_token.is_empty() {
+            return Ok(ids);
+        }
+        request.page_token = page.next_page_token;
+    }
 }
 
 /// Creates a token and returns its ID once it is acknowledged.

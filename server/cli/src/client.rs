@@ -5,6 +5,7 @@ pub mod address;
 mod connect;
 mod find;
 mod follow;
+mod list;
 pub(crate) mod reach;
 pub(crate) mod renewal;
 mod response_metadata;

@@ -35,8 +35,7 @@ pub(super) async fn run(
             };
             let request =
                 ListJobsRequest { cluster: cluster.unwrap_or_default().to_owned(), node, ..Default::default() };
-            let listed = session.call(async |client| client.jobs().list_jobs(request.clone()).await).await?;
-            show(&listed.items, false, console)?;
+            show(&session.list(&request).await?, false, console)?;
         }
         JobCommand::Cancel { job } => {
             let request = CancelJobRequest { request_id: request_id(), job: job.trim_start_matches("job/").to_owned() };

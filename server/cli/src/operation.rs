@@ -79,7 +79,7 @@ async fn get(id: &str, session: &Session) -> Result<Operation, Failure> {
 /// Returns the operations of `cluster`, or of all clusters if it is empty, oldest first.
 pub(crate) async fn list(cluster: &str, session: &Session) -> Result<Vec<Operation>, Failure> {
     let request = ListOperationsRequest { cluster: cluster.to_owned(), ..ListOperationsRequest::default() };
-    Ok(session.call(async |client| client.operations().list_operations(request.clone()).await).await?.items)
+    session.list(&request).await
 }
 
 /// Returns the cluster's newest operation of one of these `types`.

@@ -25,7 +25,7 @@ use crate::api::{
         RpcResult,
         call::{read_mutation, read_request, workers_only},
         confine::scope,
-        page::page,
+        page::ListRequest as _,
         resolve,
     },
     status::refusal_status,
@@ -128,19 +128,18 @@ pub(crate) async fn apply(
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {
-    let scope = scope(server, &request)?;
-    let ListClustersRequest { cluster: cluster_filter, page_size, page_token } = read_request(request)?;
-    let ids = server.store.read(|state| match cluster_filter.as_str() {
+    let (scope, body) = (scope(server, &request)?, read_request(request)?);
+    let mut ids = server.store.read(|state| match body.cluster.as_str() {
         "" => Ok::<_, OperationError>(state.clusters.keys().cloned().collect::<Vec<_>>()),
         text => {
             Ok(resolve::find_cluster(state, "cluster", text)?.map(|cluster| cluster.id.clone()).into_iter().collect())
         }
-    });
+    })?;
+    ids.retain(|id| scope.includes(Some(id)));
+    let (ids, next_page_token) = body.pager()?.select(ids, ClusterId::to_string);
     // Use one read per cluster: reads block the state machine, and rendering counts the cluster's
     // nodes.
-    let view = |id: &ClusterId| scope.includes(Some(id)).then(|| view(server, id));
-    let (items, next_page_token) = page(ids?, (page_size, &page_token), ClusterId::to_string, view);
-    Ok(Response::new(ClusterList { items, next_page_token }))
+    Ok(Response::new(ClusterList { items: ids.iter().map(|id| view(server, id)).collect(), next_page_token }))
 }
 
 pub(crate) async fn delete(server: &Server, request: Request<DeleteClusterRequest>) -> RpcResult<Cluster> {
@@ -169,19 +168,18 @@ pub(crate) async fn remove_etcd_member(
 }
 
 pub(crate) fn list_locks(server: &Server, request: Request<ListLocksRequest>) -> RpcResult<LockList> {
-    let (scope, ListLocksRequest { cluster }) = (scope(server, &request)?, read_request(request)?);
-    let ids = server.store.read(|state| match cluster.as_str() {
+    let (scope, body) = (scope(server, &request)?, read_request(request)?);
+    let ids = server.store.read(|state| match body.cluster.as_str() {
         "" => Ok::<_, OperationError>(state.clusters.keys().cloned().collect::<Vec<ClusterId>>()),
         text => Ok(vec![resolve::cluster(state, "cluster", text)?.id.clone()]),
+    })?;
+    let visible = ids.iter().filter(|id| scope.includes(Some(id)));
+    let locks = visible.flat_map(|id| (0..lock::KINDS.len()).map(move |at| (id, at)));
+    let (locks, next_page_token) = body.pager()?.select(locks, |(id, at)| format!("{id}/{at}"));
+    let items = locks.into_iter().filter_map(|(id, at)| {
+        server.store.read(|state| Some(lock::render(state, state.clusters.get(id)?, lock::KINDS[at])))
     });
-    let of_cluster = |id: &ClusterId| {
-        server.store.read(|state| {
-            let cluster = state.clusters.get(id).filter(|_| scope.includes(Some(id)))?;
-            Some(lock::KINDS.map(|kind| lock::render(state, cluster, kind)))
-        })
-    };
-    let items = ids?.iter().filter_map(of_cluster).flatten().collect();
-    Ok(Response::new(LockList { items }))
+    Ok(Response::new(LockList { items: items.collect(), next_page_token }))
 }
 
 /// Deletes a cluster's record and leaves the cluster running.

@@ -106,8 +106,7 @@ impl Upgrade<'_> {
         let (cluster, role) = (self.spec.name.clone(), Role::ControlPlane.word().to_owned());
         let (request, started) = (ListNodesRequest { cluster, role, ..ListNodesRequest::default() }, Instant::now());
         while started.elapsed() < STALL_TIMEOUT {
-            let planes =
-                self.session.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items;
+            let planes = self.session.nodes(&request).await?;
             if planes.iter().flat_map(|node| &node.preflight).any(|report| report.simulated_faults == faults) {
                 return Ok(());
             }

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     JobId, NodeId, State,
     command::{CancelJob, ReleaseLock, SubmitJob},
-    record::{self, JobKind, Node, UserScope},
+    record::{JobKind, Node, UserScope},
 };
 use tonic::{Request, Response, Status};
 
@@ -16,17 +16,13 @@ use crate::api::{
         RpcResult,
         call::{read_mutation, read_request, workers_only},
         confine::scope,
-        page::page,
+        page::ListRequest as _,
         resolve,
     },
     status::refusal_status,
 };
 use crate::clusters::wire::etcd;
 use crate::context::{OperationError, Server};
-
-/// The maximum number of jobs in a list response. The jobs and their reported results must fit in
-/// one gRPC message.
-const LISTED_MAX: usize = 1_000;
 
 pub(crate) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
@@ -72,15 +68,12 @@ fn matching_jobs(
         (node, _) => vec![resolve::node(state, "node", node)?],
     };
     let steps = nodes.iter().filter(|_| !list_request.node.is_empty()).flat_map(|node| &node.steps);
-    let mut jobs: Vec<&record::Job> = steps.chain(nodes.iter().flat_map(|node| &node.jobs)).collect();
-    jobs.sort_by_key(|job| job.created_ms);
-    let size = list_request.page_size.min(LISTED_MAX as u32);
-    if size == 0 {
-        jobs.drain(..jobs.len().saturating_sub(LISTED_MAX));
-    }
-    let key = |job: &&record::Job| format!("{:020}/{}", job.created_ms, job.id);
-    let (items, next_page_token) =
-        page(jobs, (size, &list_request.page_token), key, |job| Some(super::wire::render(state, job, now_ms)));
+    let jobs = nodes.iter().flat_map(|node| &node.jobs).map(|job| (usize::MAX, job));
+    // The steps of a join are created together, so their position orders them.
+    let (page, next_page_token) = list_request.pager()?.select(steps.enumerate().chain(jobs), |(position, job)| {
+        format!("{:020}/{position:020}/{:>24}", job.created_ms, job.id.0)
+    });
+    let items = page.into_iter().map(|(_, job)| super::wire::render(state, job, now_ms)).collect();
     Ok(JobList { items, next_page_token })
 }
 

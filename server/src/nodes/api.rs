@@ -12,6 +12,7 @@ use muster_proto::enrolment::v1::Phase;
 use muster_state::{
     ClusterId, NodeId, Refusal, State,
     command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode, WipeDisk},
+    configuration::Digests,
     record::{Node as Record, Role, UserScope},
 };
 use tonic::{Request, Response};
@@ -20,7 +21,7 @@ use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request, workers_only},
     confine::scope,
-    page::page,
+    page::ListRequest as _,
     resolve::{self, NodeSelector},
 };
 use crate::context::{OperationError, Server};
@@ -110,10 +111,12 @@ pub(super) fn render_node(server: &Server, id: &NodeId, before: Option<Node>, wo
 pub(crate) fn list(server: &Server, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
     let (workers_only, scope) = (workers_only(server, &request), scope(server, &request)?);
     let list_request = read_request(request)?;
-    let (size, token) = (list_request.page_size, list_request.page_token.clone());
+    let pager = list_request.pager()?;
     let filter = server.store.read(|state| Filter::of(state, scope, list_request, workers_only))?;
-    let (items, next_page_token) =
-        page(filter.ids(server), (size, &token), NodeId::to_string, |id| filter.view(server, id));
+    let (page, next_page_token) = pager.select(filter.ids(server), NodeId::to_string);
+    let mut digests = Digests::default();
+    let items =
+        page.iter().filter_map(|id| filter.view_with(server, id, super::wire::render_with, &mut digests)).collect();
     Ok(Response::new(NodeList { items, next_page_token }))
 }
 
@@ -165,25 +168,47 @@ impl Filter {
         })
     }
 
-    /// Returns the ids of the nodes that may match the filter.
-    pub(crate) fn ids(&self, server: &Server) -> Vec<NodeId> {
-        match &self.selector {
-            Some(NodeSelector::Known(ids)) => ids.clone(),
-            Some(NodeSelector::Unknown(_)) | None => server.store.read(|state| {
-                let nodes = state.nodes.values().filter(|node| self.scope.includes_node(state, node));
-                nodes.map(|node| node.id.clone()).collect()
-            }),
+    /// Returns the nodes that may match the filter, ordered by id. Visits the whole fleet only if
+    /// the filter names neither a node nor a cluster.
+    pub(crate) fn candidates<'a>(&'a self, state: &'a State) -> Vec<&'a Record> {
+        match (&self.selector, &self.cluster) {
+            (Some(NodeSelector::Known(ids)), _) => ids.iter().filter_map(|id| state.nodes.get(id)).collect(),
+            (_, Some(cluster)) => {
+                let mut nodes: Vec<&Record> = state.nodes_of(cluster).chain(state.queued_machines()).collect();
+                nodes.sort_by_key(|&node| &node.id);
+                nodes
+            }
+            (_, None) => state.nodes.values().collect(),
         }
     }
 
-    /// Renders the node if it matches the filter.
+    /// Returns the ids of the nodes that match the filter.
+    pub(crate) fn ids(&self, server: &Server) -> Vec<NodeId> {
+        server.store.read(|state| {
+            let nodes = self.candidates(state).into_iter().filter(|node| self.matches(state, node));
+            nodes.map(|node| node.id.clone()).collect()
+        })
+    }
+
+    /// Renders a single node if it matches the filter.
+    fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
+        self.view_with(server, id, super::wire::render_with, &mut Digests::default())
+    }
+
+    /// Renders one of several nodes with `render` if it matches the filter.
     ///
     /// Each node uses its own short read, because reads block the state machine and a list may have
     /// 10,000 nodes.
-    pub(crate) fn view(&self, server: &Server, id: &NodeId) -> Option<Node> {
+    pub(crate) fn view_with(
+        &self,
+        server: &Server,
+        id: &NodeId,
+        render: fn(&State, &Record, &mut Digests) -> Node,
+        digests: &mut Digests,
+    ) -> Option<Node> {
         server.store.read(|state| {
             let node = state.nodes.get(id).filter(|node| self.matches(state, node))?;
-            let mut rendered = super::wire::render(state, node);
+            let mut rendered = render(state, node, digests);
             if let Some((cluster, pool)) = self.suggest_name_for.as_ref().filter(|_| rendered.offer.is_some()) {
                 rendered.offer =
                     state.clusters.get(cluster).map(|it| super::wire::offer(state, node, Some((it, pool))));

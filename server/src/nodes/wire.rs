@@ -13,6 +13,7 @@ use muster_proto::admin::v1::{
 use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
     ClusterId, Digest, NodeProblem, Phase, State,
+    configuration::Digests,
     facts::{Finding, Preflight},
     record::{self, ApprovalStatus, ClusterSpec, Disconnection, Job, JobState, LastFailure, Node, Role, StreamEnd},
 };
@@ -35,7 +36,12 @@ const SHA256: &str = "sha256:";
 /// Renders a node as its API message. A report that clients could not decode is omitted, and the node's
 /// message says so.
 pub fn render(state: &State, node: &Node) -> Wire {
-    let mut rendered = render_record(state, node);
+    render_with(state, node, &mut Digests::default())
+}
+
+/// Renders a node as [`render`] does, sharing `digests` with other nodes.
+pub fn render_with(state: &State, node: &Node, digests: &mut Digests) -> Wire {
+    let mut rendered = render_record(state, node, digests);
     let facts = Json::decodable(node.facts.clone()).map(|facts| rendered.facts = Some(facts));
     let report = preflight(state, node).map(Json::decodable).transpose().map(|report| rendered.preflight = report);
     if let Err(error) = facts.and(report) {
@@ -44,7 +50,9 @@ pub fn render(state: &State, node: &Node) -> Wire {
     rendered
 }
 
-fn render_record(state: &State, node: &Node) -> Wire {
+fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
+    let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
+    let configuration_generation = cluster.map_or(0, |cluster| digests.generation_of(cluster, node));
     let location = PoolView::of(state, node);
     let rendered = Wire {
         id: node.id.to_string(),
@@ -62,7 +70,7 @@ fn render_record(state: &State, node: &Node) -> Wire {
         disconnected: node.disconnection().map(disconnected),
         health_problem: state.node_problem(node).map_or(WireProblem::Healthy, health_problem).into(),
         simulated: node.simulated,
-        conditions: condition::of_node(state, node),
+        conditions: condition::of_node(state, node, configuration_generation),
         locked: node.locked.is_some(),
         attempt: node.attempt,
         steps: node.steps.iter().map(|one| step(state, node, one)).collect(),
@@ -80,8 +88,7 @@ fn render_record(state: &State, node: &Node) -> Wire {
         node_uid: node_uid(node),
         requests: node.requests.iter().map(|request| render_csr(state, request)).collect(),
         maintenance: maintenance::wire::of_node(state, node),
-        configuration_generation: (node.placement().and_then(|place| state.clusters.get(&place.cluster)))
-            .map_or(0, |cluster| cluster.generation_of(node)),
+        configuration_generation,
         probed: node.probed_ms.is_some(),
         only_control_plane: state.is_only_control_plane(node),
         device_key: device_key(state, node),

@@ -6,7 +6,7 @@ use muster_proto::admin::v1::{GetOperationRequest, ListOperationsRequest, Operat
 use muster_state::{
     Request as StateRequest, State,
     command::{CancelOperation, RetryOperation},
-    record::{self, UserScope},
+    record::UserScope,
 };
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Request, Response, Status};
@@ -18,7 +18,7 @@ use crate::{
             RpcResult,
             call::{read_mutation, read_request, workers_only},
             confine::scope,
-            page::page,
+            page::ListRequest as _,
             resolve,
             stream::{self, ResponseStream},
         },
@@ -40,12 +40,10 @@ pub(crate) fn list(server: &Server, request: Request<ListOperationsRequest>) -> 
         let only = (!body.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &body.cluster));
         let only = only.transpose()?;
         let clusters = state.operations.iter().filter(|(id, _)| only.is_none_or(|only| only.id == **id));
-        let mut all: Vec<&record::Operation> =
-            clusters.filter(|(id, _)| scope.includes(Some(id))).flat_map(|(_, all)| all).collect();
-        all.sort_by_key(|operation| operation.number);
-        let (key, mut renderer) =
-            (|it: &&record::Operation| format!("{:020}", it.number), Renderer::new(state, now_ms));
-        let (items, next_page_token) = page(all, (body.page_size, &body.page_token), key, |it| renderer.render(it));
+        let all = clusters.filter(|(id, _)| scope.includes(Some(id))).flat_map(|(_, all)| all);
+        let (page, next_page_token) = body.pager()?.select(all, |it| format!("{:020}", it.number));
+        let mut renderer = Renderer::new(state, now_ms);
+        let items = page.into_iter().filter_map(|it| renderer.render(it)).collect();
         Ok(Response::new(OperationList { items, next_page_token }))
     })
 }
@@ -61,8 +59,11 @@ pub(crate) async fn watch(
 ) -> RpcResult<ResponseStream<Operation>> {
     let (number, own) = (find(server, scope(server, &request)?, &request.get_ref().operation).await?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
-        let (mut changes, mut sent) = (own.store.watch(|_| true), (Operation::default(), Instant::now()));
+        let mut sent = (Operation::default(), Instant::now());
         loop {
+            let concerns =
+                own.store.read(|state| Some(stream::concerns_cluster(state, &state.operation(number)?.cluster)));
+            let mut changes = own.store.watch(concerns.ok_or_else(|| not_found(&format!("op-{number}")))?);
             let started = Instant::now();
             let now = view(&own, number)?;
             let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN);

@@ -19,7 +19,7 @@ use super::{certificate, lockout_check};
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
-    page::page,
+    page::ListRequest as _,
     resolve,
 };
 use crate::api::{admin::call, status::refusal_status};
@@ -31,10 +31,10 @@ use crate::{
 
 pub(crate) fn list(server: &Server, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
     let caller_name = caller::user(&request)?.name;
-    let ListUsersRequest { grants_of, page_size, page_token } = read_request(request)?;
+    let (pager, grants_of) = (request.get_ref().pager()?, read_request(request)?.grants_of);
     let (mut items, next_page_token) = server.store.read(|state| {
-        let (users, at) = (state.users.iter().collect(), (page_size, page_token.as_str()));
-        page(users, at, |(name, _)| (*name).clone(), |(name, known)| Some(render_user(state, name, known)))
+        let (page, token) = pager.select(state.users.iter(), |(name, _)| (*name).clone());
+        (page.into_iter().map(|(name, known)| render_user(state, name, known)).collect::<Vec<_>>(), token)
     });
     if let Some(selected) = items.iter_mut().find(|user| user.name == grants_of) {
         selected.grants = grants(server, &grants_of, &caller_name);

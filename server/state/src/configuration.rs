@@ -20,7 +20,7 @@ use muster_cluster::{
 };
 
 use crate::{
-    State,
+    ClusterId, State,
     maintenance::record::Stage,
     message::{Message, msg},
     record::{Cluster, Condition, Generation, JobKind, Node, Pool},
@@ -86,6 +86,26 @@ impl<'a> Expected<'a> {
     pub fn is_of_kubelet(&self, node: &Node, difference: &Difference) -> bool {
         let is_kubelet_file = || self.get(node).is_some_and(|it| it.kubelet.files.contains(&difference.name));
         difference.component == Component::Kubelet || (difference.component == Component::File && is_kubelet_file())
+    }
+}
+
+/// The configuration digests of pools, by cluster, pool and generation. Each is computed on first
+/// use and never updated, so keep this only for one pass over some nodes.
+#[derive(Default)]
+pub struct Digests(BTreeMap<(ClusterId, String, u64), Option<NodeConfiguration>>);
+
+impl Digests {
+    /// Returns [`Cluster::generation_of`], without hashing a pool's configuration again.
+    pub fn generation_of(&mut self, cluster: &Cluster, node: &Node) -> u64 {
+        let Some(report) = node.preflight.as_ref().filter(|_| node.reported_generation() > 0) else { return 0 };
+        let Some(place) = node.placement() else { return report.generation };
+        let runs = |generation: &&Generation| {
+            let entry = self.0.entry((cluster.id.clone(), place.pool.clone(), generation.number));
+            entry.or_insert_with(|| cluster.configuration_of(node, generation)).as_ref().is_some_and(|it| {
+                it.control_plane.digest == report.control_plane_digest && it.kubelet.digest == report.kubelet_digest
+            }) && !node.uses_any(&generation.settings.former_endpoints)
+        };
+        cluster.configuration.generations().filter(runs).last().map_or(report.generation, |it| it.number)
     }
 }
 
@@ -157,18 +177,12 @@ impl Cluster {
     /// 0 if the node has reported none. A later generation also matches if it changed none of this
     /// node's settings.
     pub fn generation_of(&self, node: &Node) -> u64 {
-        let Some(report) = node.preflight.as_ref().filter(|_| node.reported_generation() > 0) else { return 0 };
-        let runs = |generation: &&Generation| {
-            self.configuration_of(node, generation).is_some_and(|it| {
-                it.control_plane.digest == report.control_plane_digest && it.kubelet.digest == report.kubelet_digest
-            }) && !node.uses_any(&generation.settings.former_endpoints)
-        };
-        self.configuration.generations().filter(runs).last().map_or(report.generation, |generation| generation.number)
+        Digests::default().generation_of(self, node)
     }
 
-    /// Returns the `ConfigurationApplied` condition of a joined node.
-    pub(crate) fn node_configuration_condition(&self, node: &Node) -> Condition {
-        match (self.generation_of(node), self.configuration.desired().number) {
+    /// Returns the `ConfigurationApplied` condition of a joined node that runs `generation`.
+    pub(crate) fn node_configuration_condition(&self, generation: u64) -> Condition {
+        match (generation, self.configuration.desired().number) {
             (0, _) => Condition::new(Unknown, "NotReported", "the agent has not reported its configuration"),
             (runs, desired) if runs == desired => Condition::new(True, "Applied", format!("generation {runs}")),
             (runs, desired) => Condition::new(False, "Outdated", format!("generation {runs} instead of {desired}")),

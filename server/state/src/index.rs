@@ -33,7 +33,8 @@ pub(crate) struct Index {
     machine_ids: BTreeMap<String, BTreeSet<NodeId>>,
     /// The number of pending machines per source network.
     queue: BTreeMap<String, usize>,
-    queued: usize,
+    /// The pending machines.
+    queued: BTreeSet<NodeId>,
     removed: removed::Removed,
 }
 
@@ -149,7 +150,7 @@ impl Index {
             ApprovalStatus::Denied(_) => return,
             ApprovalStatus::Pending { from, .. } => {
                 *self.queue.entry(network(from)).or_default() += 1;
-                self.queued += 1;
+                self.queued.insert(node.id.clone());
             }
             ApprovalStatus::Admitted(place) => {
                 self.names.insert((place.cluster.clone(), place.name.clone()), node.id.clone());
@@ -174,7 +175,7 @@ impl Index {
         match &node.approval_status {
             ApprovalStatus::Denied(_) => return,
             ApprovalStatus::Pending { from, .. } => {
-                self.queued = self.queued.saturating_sub(1);
+                self.queued.remove(&node.id);
                 let from = network(from);
                 let count = self.queue.get(&from).copied().unwrap_or_default();
                 if count > 1 {
@@ -244,14 +245,20 @@ impl Index {
         !self.claimed_marks.is_empty()
     }
 
+    /// Returns the machines that await approval.
+    pub(crate) fn queued_machines(&self) -> impl Iterator<Item = &NodeId> {
+        self.queued.iter()
+    }
+
     /// Returns the networks that have reached the limit of pending machines.
     pub(crate) fn full_networks(&self) -> impl Iterator<Item = &str> {
-        let is_full = |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.queued >= limits::PENDING_MAX;
+        let is_full =
+            |count: usize| count >= limits::PENDING_PER_ADDRESS_MAX || self.queued.len() >= limits::PENDING_MAX;
         self.queue.iter().filter(move |(_, count)| is_full(**count)).map(|(network, _)| network.as_str())
     }
 
     /// Returns the number of pending machines in total, and from the network of the given address.
     pub(crate) fn queued(&self, from: &str) -> (usize, usize) {
-        (self.queued, self.queue.get(&network(from)).copied().unwrap_or_default())
+        (self.queued.len(), self.queue.get(&network(from)).copied().unwrap_or_default())
     }
 }

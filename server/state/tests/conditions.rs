@@ -173,7 +173,7 @@ fn attach(world: &mut World, id: &str, change: impl FnOnce(&mut RecordHello)) {
 
 /// Returns `STATUS/REASON` of one condition of a node.
 fn node_condition(world: &World, id: &str, kind: NodeCondition) -> String {
-    let all = world.state.node_conditions(world.node(&id.into()));
+    let all = world.state.node_conditions(world.node(&id.into()), 0);
     let (_, condition) = all.into_iter().find(|(other, _)| *other == kind).unwrap();
     format!("{}/{}", condition.status, condition.reason)
 }
@@ -181,7 +181,7 @@ fn node_condition(world: &World, id: &str, kind: NodeCondition) -> String {
 #[test]
 fn node_ready_condition_mirrors_the_kubernetes_node_while_the_api_server_is_reachable() {
     let mut world = formed();
-    let count = |id: &str| world.state.node_conditions(world.node(&id.into())).len();
+    let count = |id: &str| world.state.node_conditions(world.node(&id.into()), 0).len();
     assert_eq!(["01node", "04node", "06node"].map(count), [6, 3, 0]);
     let ready = |world: &World| node_condition(world, "04node", NodeCondition::NodeReady);
     assert_eq!(ready(&world), "NotApplicable/Simulated");

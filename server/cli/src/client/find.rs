@@ -17,8 +17,11 @@ impl Session {
     }
 
     /// Lists the nodes that match `request`.
-    pub(crate) async fn nodes(&self, request: &ListNodesRequest) -> Result<Vec<Node>, Failure> {
-        Ok(self.call(async |client| client.nodes().list_nodes(request.clone()).await).await?.items)
+    ///
+    /// # Errors
+    /// Fails if the request fails or no server is reachable.
+    pub async fn nodes(&self, request: &ListNodesRequest) -> Result<Vec<Node>, Failure> {
+        self.list(request).await
     }
 
     /// Lists the nodes of `cluster`, or all nodes if it is empty.
@@ -34,13 +37,13 @@ impl Session {
     /// Lists the clusters that match a name or ID prefix, or all clusters if `text` is empty.
     pub(crate) async fn clusters(&self, text: &str) -> Result<Vec<Cluster>, Failure> {
         let request = ListClustersRequest { cluster: text.to_owned(), ..Default::default() };
-        Ok(self.call(async |client| client.clusters().list_clusters(request.clone()).await).await?.items)
+        self.list(&request).await
     }
 
     /// Lists the tokens of `cluster`, or all tokens if it is empty.
     pub(crate) async fn tokens(&self, cluster: &str) -> Result<Vec<Token>, Failure> {
         let request = ListTokensRequest { cluster: cluster.to_owned(), ..Default::default() };
-        Ok(self.call(async |client| client.tokens().list_tokens(request.clone()).await).await?.items)
+        self.list(&request).await
     }
 
     /// Finds a node to modify by its ID, a unique ID prefix or its name. Host names and serial
@@ -146,8 +149,7 @@ impl Session {
     /// # Errors
     /// Fails if the request fails or no server is reachable.
     pub(crate) async fn events(&self, request: &ListEventsRequest) -> Result<Vec<Event>, Failure> {
-        let events = self.call(async |client| client.fleet().list_events(request.clone()).await).await?;
-        Ok(events.items.into_iter().map(clear_unknown_reason).collect())
+        Ok(self.list(request).await?.into_iter().map(clear_unknown_reason).collect())
     }
 
     /// Finds a token by ID or unique ID prefix. Ignores a leading `token/`.

@@ -172,7 +172,12 @@ muster_proto::impl_service!(
         async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
             let mut world = self.begin_call()?;
             world.node_requests.push(request.get_ref().clone());
-            Ok(Response::new(NodeList { items: world.nodes(request.get_ref()), ..Default::default() }))
+            let (all, ListNodesRequest { page_size, page_token, .. }) =
+                (world.nodes(request.get_ref()), request.into_inner());
+            let start = page_token.parse::<usize>().unwrap_or(0);
+            let end = if page_size == 0 { all.len() } else { all.len().min(start + page_size as usize) };
+            let next_page_token = if end < all.len() { end.to_string() } else { String::new() };
+            Ok(Response::new(NodeList { items: all[start..end].to_vec(), next_page_token }))
         }
 
         async fn approve_node(&self, request: Request<ApproveNodeRequest>) -> RpcResult<Node> {
@@ -349,7 +354,7 @@ muster_proto::impl_service!(
     /// Jobs and cluster locks.
     impl JobService for Fake {
         async fn list_locks(&self, _: Request<ListLocksRequest>) -> RpcResult<LockList> {
-            Ok(Response::new(LockList { items: self.begin_call()?.locks.clone() }))
+            Ok(Response::new(LockList { items: self.begin_call()?.locks.clone(), ..Default::default() }))
         }
 
         async fn release_lock(&self, request: Request<ReleaseLockRequest>) -> RpcResult<ReleaseLockResponse> {

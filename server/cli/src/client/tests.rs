@@ -240,3 +240,12 @@ fn invalid_context_is_rejected_before_connecting() {
     std::fs::write(directory.path().join("alice.key"), mk_pem("PRIVATE KEY", other.key.expose())).unwrap();
     assert!(open().err().unwrap().message.contains("do not match"));
 }
+
+#[tokio::test]
+async fn list_is_read_to_its_last_page() {
+    let node = |n: u32| muster_proto::admin::v1::Node { id: n.to_string(), ..Default::default() };
+    let nodes: Vec<_> = (0..5).map(node).collect();
+    let (session, fake) = super::testing::mk_session(World { nodes: nodes.clone(), ..World::default() }).await;
+    assert_eq!(session.nodes(&ListNodesRequest { page_size: 2, ..Default::default() }).await.unwrap(), nodes);
+    assert_eq!(fake.world().calls, 3);
+}

@@ -50,7 +50,7 @@ async fn describe_any(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let mut clusters = session.clusters("").await?;
+    let mut clusters = session.clusters(text).await?;
     clusters.retain(|cluster| show::cluster_name(cluster) == text || cluster.id == text);
     let (node, cluster) = (text.to_owned(), cluster.unwrap_or_default().to_owned());
     let request = ListNodesRequest { node, cluster, ..ListNodesRequest::default() };

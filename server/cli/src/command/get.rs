@@ -59,10 +59,11 @@ pub(crate) async fn run(
         (Kind::Tokens, Some(id)) => list(query, console, async || Ok(vec![session.token(id).await?])).await?,
         (Kind::Tokens, None) => list(query, console, async || session.tokens(&in_cluster()).await).await?,
         (Kind::Locks, id) => {
-            let request = ListLocksRequest { cluster: in_cluster() };
-            let fetch = async || session.call(async |client| client.jobs().list_locks(request.clone()).await).await;
-            list(query, console, async || filter_by_id(fetch().await?.items, id, "lock", |lock, id| lock.kind == id))
-                .await?;
+            let request = ListLocksRequest { cluster: in_cluster(), ..Default::default() };
+            list(query, console, async || {
+                filter_by_id(session.list(&request).await?, id, "lock", |lock, id| lock.kind == id)
+            })
+            .await?;
         }
         (Kind::Servers, Some(id)) => list(query, console, async || Ok(vec![session.server_named(id).await?])).await?,
         (Kind::Servers, None) if args.watch => watch::<Server>(query, None, console).await?,

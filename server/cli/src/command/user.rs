@@ -17,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::args::{AddUserArgs, RevokeUserArgs, UserCommand, UserRole};
 use crate::client::{Session, renewal, request_id};
-use crate::console::{Console, Document, Table, format_timestamp, plain, span};
+use crate::console::{Console, Document, Items, Table, format_timestamp, plain, span};
 use crate::context::{Context, self_contained, write_first_context};
 use crate::exit::{Exit, Failure};
 use crate::new_file::SecretFile;
@@ -61,12 +61,12 @@ pub(crate) async fn run(
 }
 
 async fn list(session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let users = session.call(async |client| client.users().list_users(ListUsersRequest::default()).await).await?;
+    let users = session.list(&ListUsersRequest::default()).await?;
     if !console.is_human_readable() {
-        return console.document(&Document::new("UserList", &users));
+        return console.document(&Document::new("UserList", &Items { items: &users }));
     }
     let mut table = Table::new(["NAME", "ROLE", "CLUSTERS", "ADDED", "EXPIRES", "REVOKED", "KEY"]);
-    for User { name, role, key_fingerprint, added, revoked, clusters, expires, .. } in &users.items {
+    for User { name, role, key_fingerprint, added, revoked, clusters, expires, .. } in &users {
         let role = match WireRole::try_from(*role) {
             Ok(WireRole::Viewer) => "viewer",
             Ok(WireRole::Approver) => "approver",
@@ -185,12 +185,12 @@ async fn register(
 async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let (name, with_grants) = (plain(&args.name), args.with_grants);
     let request = ListUsersRequest { grants_of: args.name.clone(), ..Default::default() };
-    let listed = session.call(async |client| client.users().list_users(request.clone()).await).await?;
-    if args.ignore_not_found && listed.items.iter().all(|user| user.name != args.name) {
+    let listed = session.list(&request).await?;
+    if args.ignore_not_found && listed.iter().all(|user| user.name != args.name) {
         console.info(&format!("Skipped: there is no user {:?}.", args.name));
         return Ok(());
     }
-    let before = listed.items.into_iter().flat_map(|user| user.grants);
+    let before = listed.into_iter().flat_map(|user| user.grants);
     let ending: Vec<Grant> = before.filter(|grant| with_grants && grant.revocable).collect();
     let named = |grant: &Grant| plain(&format!("{}/{}", grant.kind, grant.id));
     let all: Vec<String> = [format!("user {name}")].into_iter().chain(ending.iter().map(named)).collect();

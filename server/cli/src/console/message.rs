@@ -69,7 +69,7 @@ mod tests {
             grants: 2,
             ..ClusterLock::default()
         };
-        LockList { items: vec![lock] }
+        LockList { items: vec![lock], ..LockList::default() }
     }
 
     #[test]
@@ -79,7 +79,7 @@ mod tests {
             concat!(
                 r#"{"apiVersion":"muster/v1","kind":"LockList","items":[{"cluster":"prod","kind":"etcd-join","#,
                 r#""holder":"","holderName":"","#,
-                r#""since":"2026-11-22T12:00:00+00:00","waiting":["cp2","on"],"grants":"2"}]}"#
+                r#""since":"2026-11-22T12:00:00+00:00","waiting":["cp2","on"],"grants":"2"}],"nextPageToken":""}"#
             )
         );
     }

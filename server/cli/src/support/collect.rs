@@ -17,9 +17,9 @@ use serde::Serialize;
 use super::anonymize::Anonymizer;
 use super::{Bundle, secrets};
 use crate::args::SupportArgs;
+use crate::client::Session;
 use crate::client::address::{self, host_and_port};
 use crate::client::reach::health_and_metrics;
-use crate::client::{Client, Session};
 use crate::console::{Document, format_timestamp, json_pretty, plain};
 use crate::doctor::host::{HostInspection, HostProbes};
 use crate::doctor::{Diagnosis, Fleet, Measurements};
@@ -235,14 +235,13 @@ async fn more_lists(
     bundle: &mut Bundle,
     names: &mut Anonymizer,
 ) -> Result<Option<Vec<User>>, Failure> {
-    /// Fetches a list of resources and adds it to the support bundle as a file.
-    async fn list<T: Serialize>(
-        session: &Session,
+    /// Adds a response to the support bundle as a file, or records why it is missing.
+    fn add<T: Serialize>(
         bundle: &mut Bundle,
         (kind, file, what): (&'static str, &str, &str),
-        call: impl AsyncFn(Client) -> Result<tonic::Response<T>, tonic::Status>,
+        response: Result<T, Failure>,
     ) -> Result<Option<T>, Failure> {
-        match session.call(call).await {
+        match response {
             Ok(answer) => {
                 bundle.add(format!("fleet/{file}.json"), what, document(kind, &answer)?);
                 Ok(Some(answer))
@@ -253,21 +252,17 @@ async fn more_lists(
             }
         }
     }
-    let tokens = ("TokenList", "tokens", "tokens by their public ids");
-    let tokens =
-        list(session, bundle, tokens, async |client| client.tokens().list_tokens(ListTokensRequest::default()).await)
-            .await?;
+    let tokens = session.tokens("").await.map(|items| TokenList { items, ..Default::default() });
+    let tokens = add(bundle, ("TokenList", "tokens", "tokens by their public ids"), tokens)?;
     names.learn_tokens(&tokens.unwrap_or_default().items);
-    let locks = ("LockList", "locks", "lock holders and queues");
-    list(session, bundle, locks, async |client| client.jobs().list_locks(ListLocksRequest::default()).await).await?;
-    let seal = ("Seal", "seal", "data key numbers and the servers that hold them");
-    list(session, bundle, seal, async |client| client.fleet().get_seal(GetSealRequest {}).await).await?;
-    let cas = ("CaStatus", "ca", "the fleet's root CA pin and rotation status");
-    list(session, bundle, cas, async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await?;
-    let users = ("UserList", "users", "users, their roles, and hashes of their keys");
-    let users =
-        list(session, bundle, users, async |client| client.users().list_users(ListUsersRequest::default()).await)
-            .await?;
+    let locks = session.list(&ListLocksRequest::default()).await.map(|items| LockList { items, ..Default::default() });
+    add(bundle, ("LockList", "locks", "lock holders and queues"), locks)?;
+    let seal = session.call(async |client| client.fleet().get_seal(GetSealRequest {}).await).await;
+    add(bundle, ("Seal", "seal", "data key numbers and the servers that hold them"), seal)?;
+    let cas = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await;
+    add(bundle, ("CaStatus", "ca", "the fleet's root CA pin and rotation status"), cas)?;
+    let users = session.list(&ListUsersRequest::default()).await.map(|items| UserList { items, ..Default::default() });
+    let users = add(bundle, ("UserList", "users", "users, their roles, and hashes of their keys"), users)?;
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Node names can repeat across clusters, so the file is named by ID.

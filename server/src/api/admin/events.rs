@@ -11,6 +11,7 @@ use super::{
     RpcResult,
     call::read_request,
     confine::scope,
+    page::ListRequest as _,
     resolve::{self, NodeSelector},
 };
 use crate::{
@@ -23,9 +24,10 @@ use crate::{
 const PAGE_SIZE: usize = 256;
 
 pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -> RpcResult<EventList> {
-    let size = request.get_ref().page_size as usize;
-    let (filter, mut after) = Filter::parse(server, request)?;
-    let is_full = |items: &Vec<Event>| size > 0 && items.len() > size;
+    let pager = request.get_ref().pager()?;
+    let (filter, start) = Filter::parse(server, request)?;
+    let (size, mut after) = (pager.size, pager.after.parse::<u64>().unwrap_or(start));
+    let is_full = |items: &Vec<Event>| items.len() > size;
     let mut items = Vec::new();
     // Without `since`, only the events in the state are returned. With it, older events are also
     // read from the history.
@@ -46,7 +48,7 @@ pub(crate) async fn list(server: &Server, request: Request<ListEventsRequest>) -
         items.extend(page.events);
         if is_full(&items) {
             items.truncate(size);
-            let next_page_token = items[size - 1].sequence.to_string();
+            let next_page_token = pager.token(&items[size - 1].sequence.to_string());
             return Ok(Response::new(EventList { items, next_page_token }));
         } else if page.is_last {
             return Ok(Response::new(EventList { items, next_page_token: String::new() }));
@@ -69,11 +71,7 @@ impl Filter {
     /// Parses a request into a filter and the sequence number to resume after.
     pub(crate) fn parse(server: &Server, request: Request<ListEventsRequest>) -> Result<(Self, u64), Status> {
         let (scope, list_request) = (scope(server, &request)?, read_request(request)?);
-        let invalid = |_| OperationError::invalid("page_token", "is not from this list");
-        let after = match list_request.page_token.as_str() {
-            "" => list_request.after,
-            token => token.parse().map_err(invalid)?,
-        };
+        let after = list_request.after;
         let filter = server.store.read(|state| Self::of(state, scope, list_request))?;
         Ok((filter, after))
     }

@@ -147,14 +147,16 @@ impl NodeSelector {
         field: &str,
         text: &str,
     ) -> Result<Option<Self>, OperationError> {
+        if text.is_empty() {
+            return Ok(None);
+        }
         let mut found = find_nodes(state, scope, field, text)?;
         if found.is_empty() {
             let visible = state.nodes.values().filter(|node| scope.includes_node(state, node));
             found.extend(visible.filter(|node| reports_hostname_or_serial(node, text)));
         }
         let ids: Vec<_> = found.into_iter().map(|node| node.id.clone()).collect();
-        let selector = if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) };
-        Ok((!text.is_empty()).then_some(selector))
+        Ok(Some(if ids.is_empty() { Self::Unknown(text.to_owned()) } else { Self::Known(ids) }))
     }
 
     /// Checks whether the selector matches the node with this id and name.

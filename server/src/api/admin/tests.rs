@@ -6,6 +6,7 @@ mod deleting;
 mod etcd;
 mod harness;
 mod roles;
+mod scopes;
 mod secrets;
 mod servers;
 mod watch;

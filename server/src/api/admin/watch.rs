@@ -14,6 +14,7 @@ use std::{
 };
 
 use muster_proto::admin::v1::{Kind, Put, Removed, Reset, Synced, WatchRequest, WatchResponse, watch_response::Change};
+use muster_state::configuration::Digests;
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
@@ -119,7 +120,11 @@ struct Feed {
 impl Feed {
     async fn run(mut self, group: &watch::Sender<Group>) -> Result<(), Status> {
         loop {
-            let mut changes = self.scope.server.store.watch(|_| true);
+            let store = &self.scope.server.store;
+            let mut changes = match self.scope.only_cluster() {
+                Some(cluster) => store.watch(store.read(|state| stream::concerns_cluster(state, cluster))),
+                None => store.watch(|_| true),
+            };
             // Sleep after subscribing, so that an entry which the subscription missed has time to
             // reach the journal.
             if !self.next_scan.is_empty() {
@@ -139,18 +144,18 @@ impl Feed {
             (self.sent, self.known_absent, self.next_scan) = Default::default();
             self.send(Change::Reset(Reset { too_old: self.revision.is_some() })).await?;
         }
-        let mut named = BTreeSet::new();
+        let (mut named, mut digests) = (BTreeSet::new(), Digests::default());
         for changes in entries.unwrap_or_default() {
             named.extend(changes.iter().flat_map(|change| self.scope.affected_by(change)));
         }
         for key in named {
-            Box::pin(self.sync_object(key, group)).await?;
+            Box::pin(self.sync_object(key, group, &mut digests)).await?;
         }
         for kind in self.scope.kinds.clone() {
             let started = Instant::now();
             if self.next_scan.get(&kind).is_none_or(|until| *until <= started) {
                 for id in self.scope.ids(kind, group, is_reset) {
-                    Box::pin(self.sync_object((kind, id), group)).await?;
+                    Box::pin(self.sync_object((kind, id), group, &mut digests)).await?;
                 }
                 // The first scan sends everything, so its duration depends on the client and is
                 // ignored.
@@ -168,11 +173,11 @@ impl Feed {
     }
 
     /// Sends the update or removal of one object, unless the client is already up to date.
-    async fn sync_object(&mut self, key: (Kind, String), group: &Group) -> Result<(), Status> {
+    async fn sync_object(&mut self, key: (Kind, String), group: &Group, digests: &mut Digests) -> Result<(), Status> {
         // Yield periodically: 10,000 checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;
         let (kind, id) = (key.0.into(), key.1.clone());
-        if let Some(item) = self.scope.view(key.0, &id, group) {
+        if let Some(item) = self.scope.view(key.0, &id, group, digests) {
             let digest = scope::digest(&item);
             if self.sent.insert(key, digest) != Some(digest) {
                 self.send(Change::Put(Put { kind, id, item: Some(item) })).await?;

@@ -63,8 +63,8 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
     ClusterCondition::VARIANTS.iter().filter_map(one).collect()
 }
 
-/// Renders the conditions of a node. Returns none until the node has joined.
-pub fn of_node(state: &State, node: &Node) -> Vec<Wire> {
+/// Renders the conditions of a node that runs `generation`. Returns none until it has joined.
+pub fn of_node(state: &State, node: &Node, generation: u64) -> Vec<Wire> {
     let object = node.api.as_ref().and_then(|seen| seen.node.as_ref());
     let one = |(kind, mut condition): (NodeCondition, Condition)| {
         if let Some(object) = object.filter(|_| kind == NodeCondition::NodeReady && condition.status == True) {
@@ -72,7 +72,7 @@ pub fn of_node(state: &State, node: &Node) -> Vec<Wire> {
         }
         render(kind.into(), condition)
     };
-    state.node_conditions(node).into_iter().map(one).collect()
+    state.node_conditions(node, generation).into_iter().map(one).collect()
 }
 
 fn render(kind: &str, condition: Condition) -> Wire {

@@ -16,7 +16,7 @@ use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
     confine::scope,
-    page::page,
+    page::ListRequest as _,
     resolve,
 };
 use crate::{
@@ -72,12 +72,17 @@ fn random_text<const N: usize>() -> Result<String, OperationError> {
 }
 
 pub(crate) fn list(server: &Server, request: Request<ListTokensRequest>) -> RpcResult<TokenList> {
-    let scope = scope(server, &request)?;
-    let ListTokensRequest { cluster, page_size, page_token } = read_request(request)?;
-    let cluster = server.store.read(|state| resolve::optional_cluster_id(state, &cluster))?;
-    let ids = server.store.read(|state| ids(state, cluster.as_ref(), &scope));
-    let (items, next_page_token) = page(ids, (page_size, &page_token), TokenId::to_string, |id| find(server, id));
-    Ok(Response::new(TokenList { items, next_page_token }))
+    let (scope, body) = (scope(server, &request)?, read_request(request)?);
+    let (pager, cluster) =
+        (body.pager()?, server.store.read(|state| resolve::optional_cluster_id(state, &body.cluster))?);
+    let (page, next_page_token) = server.store.read(|state| {
+        // Enrolment tokens come first, then bootstrap tokens, then server tokens.
+        let key = |id: &TokenId| {
+            format!("{}/{}/{id}", state.server_tokens.contains_key(id), state.bootstrap_tokens.contains_key(id))
+        };
+        pager.select(ids(state, cluster.as_ref(), &scope), key)
+    });
+    Ok(Response::new(TokenList { items: page.iter().filter_map(|id| find(server, id)).collect(), next_page_token }))
 }
 
 /// Returns the ids of a cluster's tokens, or of all tokens in `scope` if `cluster` is `None`.

@@ -86,3 +86,15 @@ fn error_for_an_invalid_filter_names_the_invalid_field() {
     assert!(refusal("", "other", 0).contains("no cluster"));
     assert!(refusal("", "", 99).starts_with("phase: "));
 }
+
+#[test]
+fn request_about_one_cluster_neither_visits_nor_wakes_for_the_nodes_of_another() {
+    let state = mk_three();
+    for (cluster, visited, wakes) in [(CLUSTER, vec![A, B, C], true), ("other", vec![C], false)] {
+        let filter = Filter { cluster: Some(cluster.into()), ..Filter::everything() };
+        assert_eq!(filter.candidates(&state).iter().map(|node| node.id.as_str()).collect::<Vec<_>>(), visited);
+        let concerns = crate::api::admin::stream::concerns_cluster(&state, &cluster.into());
+        assert_eq!(concerns(&muster_state::Change::Node(B.into())), wakes);
+        assert_eq!(concerns(&muster_state::Change::Cluster(CLUSTER.into())), wakes);
+    }
+}

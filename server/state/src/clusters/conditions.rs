@@ -55,8 +55,9 @@ fn not_observed() -> Condition {
 }
 
 impl State {
-    /// Returns a node's conditions. The list is empty until the node has joined.
-    pub fn node_conditions(&self, node: &Node) -> Vec<(NodeCondition, Condition)> {
+    /// Returns a node's conditions. The list is empty until the node has joined. `generation` is
+    /// the result of [`Cluster::generation_of`].
+    pub fn node_conditions(&self, node: &Node, generation: u64) -> Vec<(NodeCondition, Condition)> {
         let cluster = node.placement().filter(|_| node.has_joined()).and_then(|it| self.clusters.get(&it.cluster));
         let Some(cluster) = cluster else { return Vec::new() };
         let mut all = vec![
@@ -77,7 +78,7 @@ impl State {
                 (NodeCondition::EtcdMemberReady, member),
             ]);
         }
-        all.push((NodeCondition::ConfigurationApplied, cluster.node_configuration_condition(node)));
+        all.push((NodeCondition::ConfigurationApplied, cluster.node_configuration_condition(generation)));
         all.extend(crate::configuration::node_drift_condition(node).map(|it| (NodeCondition::Drifted, it)));
         all
     }

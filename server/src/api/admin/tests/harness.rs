@@ -11,7 +11,7 @@ use muster_state::{
     Digest, NodeId,
     command::AddUser,
     facts::Facts,
-    record::{Attachment, ClusterSpec, UserRole},
+    record::{Attachment, ClusterSpec, UserRole, UserScope},
 };
 use muster_trust::Peer;
 use tokio_stream::StreamExt as _;
@@ -93,10 +93,15 @@ impl AdminHarness {
 
     /// Builds a request from a new user `ann` with the given role.
     pub(super) async fn request_as<T>(&self, role: UserRole, body: T) -> Request<T> {
+        self.request_within(role, UserScope::Fleet, body).await
+    }
+
+    /// Builds a request from a new user `ann` with the given role and scope.
+    pub(super) async fn request_within<T>(&self, role: UserRole, scope: UserScope, body: T) -> Request<T> {
         let identity = self.server().keys().unwrap().pki.issue(&LeafParams::user("ann"), now_ms()).unwrap();
         let ann = Peer::of_certificate(&identity.certified.chain[0]).unwrap();
         let key = Digest(*ann.spki_fingerprint.as_bytes());
-        self.server().store.propose(AddUser::new("ann".into(), key, role)).await.unwrap();
+        self.server().store.propose(AddUser { scope, ..AddUser::new("ann".into(), key, role) }).await.unwrap();
         let mut request = Request::new(body);
         request.extensions_mut().insert(Connection::new(SocketAddr::from(([192, 0, 2, 9], 40_001)), Some(ann)));
         request

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use muster_proto::admin::v1::{Kind, ListNodesRequest, Server as ServerView, WatchRequest, put::Item};
 use muster_state::{
     Change, ClusterId, State,
+    configuration::Digests,
     record::{UserRole, UserScope},
 };
 use sha2::{Digest as _, Sha256};
@@ -75,6 +76,12 @@ impl Scope {
         named
     }
 
+    /// Returns the cluster if the watch covers nothing but that cluster and its nodes.
+    pub(super) fn only_cluster(&self) -> Option<&ClusterId> {
+        let (id, _) = self.cluster.as_ref()?;
+        self.kinds.iter().all(|kind| matches!(kind, Kind::Node | Kind::Cluster)).then_some(id)
+    }
+
     /// Checks whether the caller is limited to some clusters.
     pub(super) fn is_limited(&self) -> bool {
         !self.within.is_fleet()
@@ -91,8 +98,8 @@ impl Scope {
             let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
             match kind {
                 Kind::Node => {
-                    let nodes = state.nodes.values().filter(|node| all || nodes::wire::depends_on_others(node));
-                    to_strings(nodes.map(|node| &node.id))
+                    let nodes = self.nodes.candidates(state).into_iter();
+                    to_strings(nodes.filter(|node| all || nodes::wire::depends_on_others(node)).map(|node| &node.id))
                 }
                 Kind::Cluster => to_strings(clusters),
                 Kind::Token => to_strings(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id), &self.within)),
@@ -107,10 +114,10 @@ impl Scope {
 
     /// Reads one object from the replicated state and converts it to its protobuf message. Returns
     /// `None` if the object no longer exists or does not match the watch's filters.
-    pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
+    pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group, digests: &mut Digests) -> Option<Item> {
         let (server, store) = (&self.server, &self.server.store);
         match kind {
-            Kind::Node => self.nodes.view(server, &id.into()).map(Item::Node),
+            Kind::Node => self.nodes.view_with(server, &id.into(), nodes::wire::render_with, digests).map(Item::Node),
             Kind::Cluster => clusters::wire::read(store, &ClusterId::from(id)).ok().map(Item::Cluster),
             Kind::Token => tokens::find(server, &id.into()).map(Item::Token),
             Kind::Lock => store.read(|state| lock(state, id)),
