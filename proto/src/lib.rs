@@ -39,11 +39,13 @@ mod redacted;
 mod service;
 mod timestamp;
 pub mod tunnel;
+mod verdict;
 
 pub use admin_client::AdminClient;
 pub use job_input::{convert, decode_argument, encode_argument};
 pub use json::{FactsJson, Json, PreflightJson, Struct};
 pub use service::RpcFuture;
+pub use verdict::MachineState;
 
 /// The enrolment API, with which a new machine authenticates and obtains a certificate.
 pub mod enrolment {

@@ -5,4 +5,3 @@ pub(crate) mod node;
 pub(crate) mod output;
 pub(crate) mod rollout;
 pub(crate) mod timeline;
-pub(crate) mod verdict;

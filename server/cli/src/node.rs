@@ -14,10 +14,9 @@ mod remove_pending_nodes;
 mod retry;
 mod wipe_disk;
 
-pub(crate) use adopt::is_adoptable;
+pub(crate) use muster_verdict::show::is_being_removed;
 use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
-pub(crate) use remove::is_being_removed;
 
 use muster_proto::admin::v1::{ApproveNodeRequest, Node, NodeRequest, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;

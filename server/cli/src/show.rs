@@ -6,38 +6,30 @@ mod fields;
 mod status;
 
 pub(super) use crate::certificate_renewal::output::{certificate_rows, certificates_until, control_plane_rows};
-pub(super) use crate::cluster::output::condition::{
-    condition_summary, find_condition, health, is_failing, is_healthy, is_rolling_out, unhealthy,
-};
+pub(super) use crate::cluster::output::condition::{condition_summary, health};
 pub(super) use crate::cluster::output::pool::{PoolItem, lock_table, pool_table};
 pub(super) use crate::cluster::output::{
-    cluster_fields, cluster_name, cluster_table, endpoint, heading_version, kubeconfig_command, running_version, spec,
-    versions,
+    cluster_fields, cluster_table, heading_version, kubeconfig_command, running_version, spec, versions,
 };
 pub(super) use crate::etcd::output::{etcd_problem, etcd_table};
 pub(super) use crate::etcd_backup::output::{snapshot_summary, snapshot_table};
 pub(super) use crate::job::output::job_table;
-pub(super) use crate::maintenance::output::{
-    api_outage, is_upgrade, maintenance_lines, node_names, rollout_participle, rollout_plan, running_rollout, step,
-};
+pub(super) use crate::maintenance::output::{api_outage, maintenance_lines, node_names, rollout_plan};
 pub(super) use crate::node::output::{
-    add_reported_facts, label, node_fields, node_name, node_table, other_host_name, phase_reason, shown_phase,
+    add_reported_facts, node_fields, node_name, node_table, other_host_name, shown_phase,
 };
 pub(super) use crate::server::output::voters::Voters;
 pub(super) use crate::server::output::{server_fields, server_name, server_table};
 pub(super) use crate::token::output::{token_table, uses};
 pub(super) use event::{add_recent_events, event_table};
 pub(super) use fields::Fields;
+pub(super) use muster_verdict::show::{
+    cluster_name, endpoint, find_condition, first_names, in_maintenance, is_failing, is_healthy, is_rolling_out,
+    is_upgrade, label, phase_reason, rollout_participle, running_rollout, step,
+};
 pub(super) use status::{status_exit, status_fields, verdict_text};
 
 use crate::console::Table;
-
-/// Formats the first `max` names and counts the rest, as in `a, b, c and 4 more`.
-pub(crate) fn first_names<'a>(names: impl ExactSizeIterator<Item = &'a str>, max: usize) -> String {
-    let more = names.len().saturating_sub(max);
-    let shown = names.take(max).collect::<Vec<_>>().join(", ");
-    if more == 0 { shown } else { format!("{shown} and {more} more") }
-}
 
 /// The space-separated column names of a table. `-o table` shows the first `narrow` columns, and
 /// `-o wide` shows all.

@@ -164,7 +164,11 @@ mod tests {
     fn role_that_can_call_watch_can_also_list_every_kind_of_watched_object() {
         use muster_proto::admin::v1::Kind;
         for kind in (1..).map_while(|number| Kind::try_from(number).ok()) {
-            let list = if kind == Kind::Status { "GetStatus".to_owned() } else { format!("List{kind:?}s") };
+            let list = if matches!(kind, Kind::Status | Kind::Verdict) {
+                "GetStatus".to_owned()
+            } else {
+                format!("List{kind:?}s")
+            };
             assert!(role(&list) <= role("Watch"), "{list}");
         }
     }

@@ -8,6 +8,7 @@ use muster_proto::admin::v1::{
     CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus,
     manifests_status::State as ManifestsState,
 };
+use muster_proto::cluster::v1::Kubernetes as WireKubernetes;
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
     ClusterId, NodeName, Refusal, State,
@@ -62,6 +63,14 @@ pub fn read(store: &StateStore, id: &ClusterId) -> Result<Wire, Refusal> {
 /// encrypted form.
 pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     with_spec(render_status(state, cluster, now_ms), &cluster.spec)
+}
+
+/// Renders what [`muster_verdict::FleetView`] needs of a cluster.
+pub fn for_verdict(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
+    let (version, endpoint) = (cluster.spec.kubernetes.version.clone(), cluster.spec.kubernetes.endpoint.clone());
+    let kubernetes = Some(WireKubernetes { version, endpoint, ..WireKubernetes::default() });
+    let spec = WireSpec { name: cluster.spec.name.clone(), kubernetes, ..WireSpec::default() };
+    Wire { spec: Some(spec), ..render_status(state, cluster, now_ms) }
 }
 
 fn with_spec(status: Wire, spec: &ClusterSpec) -> Wire {

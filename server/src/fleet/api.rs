@@ -3,6 +3,7 @@
 pub(crate) mod backups;
 pub(crate) mod ca;
 pub(crate) mod seal;
+pub(crate) mod verdict;
 
 use std::collections::BTreeMap;
 
@@ -47,7 +48,12 @@ pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) ->
         return Err(read_status(error));
     }
     let access = (role(server, request), &scope);
-    Ok(Response::new(render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, access)))
+    let mut overview = render(server, (&seen, confirmed.is_err()), &request.get_ref().cluster, access);
+    if request.get_ref().verdict {
+        let verdict = verdict::evaluate(server, &overview, access).await;
+        overview.verdict = Some(verdict);
+    }
+    Ok(Response::new(overview))
 }
 
 /// Builds the fleet overview for `muster status`. `seen` is the last known status of the Raft

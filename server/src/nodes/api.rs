@@ -13,7 +13,7 @@ use muster_state::{
     ClusterId, NodeId, Refusal, State,
     command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode, WipeDisk},
     configuration::Digests,
-    record::{Node as Record, Role, UserScope},
+    record::{Node as Record, Role, UserRole, UserScope},
 };
 use tonic::{Request, Response};
 
@@ -139,6 +139,11 @@ impl Filter {
     /// Returns a filter that matches all nodes, to render one that the caller was authorised to change.
     fn everything() -> Self {
         Self { scope: UserScope::Fleet, ..Self::default() }
+    }
+
+    /// Returns a filter that matches all nodes that a user may see.
+    pub(crate) fn visible_to(role: UserRole, scope: &UserScope) -> Self {
+        Self { workers_only: role < UserRole::Admin, scope: scope.clone(), ..Self::default() }
     }
 
     /// Parses a filter. An ambiguous id prefix is rejected. An unknown name or id is accepted,

@@ -42,10 +42,22 @@ pub fn render(state: &State, node: &Node) -> Wire {
 /// Renders a node as [`render`] does, sharing `digests` with other nodes.
 pub fn render_with(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     let mut rendered = render_record(state, node, digests);
+    rendered.timeline = timeline(node);
+    rendered.requests = node.requests.iter().map(|request| render_csr(state, request)).collect();
     let facts = Json::decodable(node.facts.clone()).map(|facts| rendered.facts = Some(facts));
     let report = preflight(state, node).map(Json::decodable).transpose().map(|report| rendered.preflight = report);
     if let Err(error) = facts.and(report) {
         rendered.message = format!("cannot show the machine's report ({error}). {}", rendered.message);
+    }
+    rendered
+}
+
+/// Renders what [`muster_verdict::FleetView`] needs of a node. Never send the result, because its
+/// reports are not checked.
+pub fn for_verdict(state: &State, node: &Node, digests: &mut Digests) -> Wire {
+    let mut rendered = render_record(state, node, digests);
+    if node.phase != Phase::Ready {
+        (rendered.facts, rendered.preflight) = (Some(Json(node.facts.clone())), preflight(state, node).map(Json));
     }
     rendered
 }
@@ -84,9 +96,7 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
         ready_source: ready_source(node).into(),
         next: next(node),
         generation: node.identity.generation,
-        timeline: timeline(node),
         node_uid: node_uid(node),
-        requests: node.requests.iter().map(|request| render_csr(state, request)).collect(),
         maintenance: maintenance::wire::of_node(state, node),
         configuration_generation,
         probed: node.probed_ms.is_some(),

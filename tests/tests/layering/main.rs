@@ -116,6 +116,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
     ("server/src/app/listeners.rs", "puts tonic's services on listeners"),
     ("server/cli/src/", "a client of admin/v1 that shows its messages"),
+    ("server/verdict/src/", "finds problems in the messages of admin/v1"),
     ("server/src/server_join", "a client of enrolment/v1"),
     ("server/src/demo", "a client of admin/v1, like the command line"),
     ("server/src/enrolment/signing.rs", "a payload is encoded before it is sealed"),

@@ -10,7 +10,7 @@ use muster_cluster::ClusterSpec;
 use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
 
 use crate::console::{Table, age, format_timestamp, plain};
-use crate::show::{Columns, Fields, etcd_problem, etcd_table};
+use crate::show::{Columns, Fields, cluster_name, endpoint, etcd_problem, etcd_table};
 use crate::{certificate_renewal, maintenance, show};
 
 const COLUMNS: Columns =
@@ -91,17 +91,6 @@ fn count(are_ready: u32, wanted: u32, are_disconnected: u32) -> String {
 /// Returns the cluster's spec, ignoring fields that this version of the CLI does not recognize.
 pub(crate) fn spec(cluster: &Cluster) -> ClusterSpec {
     cluster.spec.as_ref().map(|spec| spec.read()).unwrap_or_default()
-}
-
-/// Returns the control plane endpoint that the cluster uses now, as `HOST:PORT`.
-pub(crate) fn endpoint(cluster: &Cluster) -> String {
-    let in_effect = cluster.configuration.as_ref().map(|it| it.endpoint.clone()).filter(|it| !it.is_empty());
-    in_effect.unwrap_or_else(|| spec(cluster).kubernetes.endpoint)
-}
-
-/// Returns the cluster's name, or its ID if it has none.
-pub(crate) fn cluster_name(cluster: &Cluster) -> String {
-    Some(spec(cluster).name).filter(|name| !name.is_empty()).unwrap_or_else(|| cluster.id.clone())
 }
 
 /// Returns the `muster kubeconfig` command for the cluster, or `None` if Muster cannot currently

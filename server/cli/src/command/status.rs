@@ -1,14 +1,14 @@
 //! `muster status`, which summarises fleet health and reflects it in the exit code, and `muster
 //! version`.
 
-use muster_proto::admin::v1::{GetStatusRequest, Status};
+use muster_proto::admin::v1::Status;
 use serde::Serialize;
 
 use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
-use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
+use crate::verdict::{self, Outage, Verdict};
 
 /// The JSON and YAML output of `status`: the server's response, if any, and the health verdict.
 #[derive(Serialize)]
@@ -19,47 +19,23 @@ struct StatusOutput<'a> {
 }
 
 pub(crate) async fn run(session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let status = match Box::pin(fetch_status(session)).await {
-        Ok(status) => status,
+    let (status, verdict) = match Box::pin(verdict::fetch(session)).await {
+        Ok(fetched) => fetched,
         // A server that hangs results in `Failed`.
         Err(failure) if matches!(failure.exit, Exit::Unreachable | Exit::Failed) => {
             // The returned error contains the details.
-            let verdict =
-                Verdict::evaluate(&FleetView { contact: Contact::Silent(String::new()), ..FleetView::default() });
+            let verdict = Outage::Silent("").verdict(None);
             let answer = StatusOutput { status: None, verdict: &verdict };
             console.print_result("Status", &answer, "", &show::verdict_text(&verdict))?;
             return Err(Failure { exit: Exit::Unreachable, ..failure });
         }
         Err(failure) => return Err(failure),
     };
-    let verdict = Box::pin(evaluate_health(session, &status, console.now())).await?;
     let top = show::verdict_text(&verdict) + "\n";
     let screen = top + &show::status_fields(&status, console.now()).render();
     let answer = StatusOutput { status: Some(&status), verdict: &verdict };
     console.print_result("Status", &answer, &format!("server/{}", status.server_id), &screen)?;
     Ok(show::status_exit(&status, &verdict))
-}
-
-async fn fetch_status(session: &Session) -> Result<Status, Failure> {
-    let fetch = async |confirmed| {
-        let request = GetStatusRequest { confirmed, ..GetStatusRequest::default() };
-        session.call(async |client| client.fleet().get_status(request.clone()).await).await
-    };
-    // Prefer a server with quorum, because a partitioned server does not represent the fleet.
-    match fetch(true).await {
-        Err(failure) if failure.exit == Exit::Unreachable => fetch(false).await.map_err(|_| failure),
-        result => result,
-    }
-}
-
-async fn evaluate_health(session: &Session, status: &Status, now: jiff::Timestamp) -> Result<Verdict, Failure> {
-    let known = FleetView { status: Some(status), now: fleet_time(status).unwrap_or(now), ..FleetView::default() };
-    if status.stale || status.sealed {
-        return Ok(Verdict::evaluate(&known));
-    }
-    let nodes = session.nodes_in("").await?;
-    let clusters = session.clusters("").await?;
-    Ok(Verdict::evaluate(&FleetView { nodes: nodes.iter().collect(), clusters: clusters.iter().collect(), ..known }))
 }
 
 #[derive(Serialize)]

@@ -1,27 +1,10 @@
 //! Human-readable times: kubectl-style ages and UTC timestamps.
 
 use jiff::Timestamp;
+pub(crate) use muster_verdict::show::span;
 
 /// Placeholder for an unknown time.
 const UNKNOWN: &str = "<unknown>";
-
-/// Formats a duration in seconds with 1 or 2 units: `45s`, `5m`, `5m30s`, `3h20m`, `2d4h`, `30d`.
-pub(crate) fn span(seconds: u64) -> String {
-    let (minute, hour, day) = (60, 3600, 86_400);
-    let pair = |large: u64, name: char, small: u64, small_name: char| match seconds % large / small {
-        0 => format!("{}{name}", seconds / large),
-        rest => format!("{}{name}{rest}{small_name}", seconds / large),
-    };
-    match seconds {
-        s if s < 2 * minute => format!("{s}s"),
-        s if s < 10 * minute => pair(minute, 'm', 1, 's'),
-        s if s < 3 * hour => format!("{}m", s / minute),
-        s if s < 8 * hour => pair(hour, 'h', minute, 'm'),
-        s if s < 2 * day => format!("{}h", s / hour),
-        s if s < 8 * day => pair(day, 'd', hour, 'h'),
-        s => format!("{}d", s / day),
-    }
-}
 
 /// Formats the time elapsed since `at`. A future time, caused by clock skew, yields `0s`.
 pub(crate) fn age(at: Option<&muster_proto::Timestamp>, now: Timestamp) -> String {

@@ -4,7 +4,9 @@ use std::cell::RefCell;
 use std::io::{Cursor, Write};
 use std::rc::Rc;
 
-use super::{Console, Format, StderrHandle, Timestamp};
+pub(crate) use muster_verdict::testing::{ago, noon};
+
+use super::{Console, Format, StderrHandle};
 
 /// The captured standard output and standard error of a console.
 #[derive(Clone, Default)]
@@ -33,16 +35,6 @@ impl Write for Shared {
     fn flush(&mut self) -> std::io::Result<()> {
         Ok(())
     }
-}
-
-/// Returns 2026-11-22T12:00:00Z, the current time in all console tests.
-pub(crate) fn noon() -> Timestamp {
-    Timestamp::from_second(1_795_348_800).unwrap()
-}
-
-/// Returns the time `seconds_ago` before [`noon`], as a protobuf field.
-pub(crate) fn ago(seconds_ago: i64) -> Option<muster_proto::Timestamp> {
-    Some(muster_proto::Timestamp { seconds: noon().as_second() - seconds_ago, nanos: 0 })
 }
 
 /// Creates a non-interactive console with its clock fixed at [`noon`].

@@ -1,7 +1,7 @@
 //! A cache of the fleet's records, shared by all open pages and kept up to date by one watch and
 //! one event stream.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::rc::Rc;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
@@ -22,11 +22,11 @@ use super::auth::Role;
 use super::pages::SentTileSets;
 use crate::client::{Update, Watch};
 use crate::exit::{Exit, Failure};
-use crate::verdict::{Contact, FleetView, Verdict, fleet_time};
+use crate::verdict::{Kind as ProblemKind, Outage, Verdict, printable};
 
 /// The resource kinds that the cache watches. Muster servers are not watched separately, because
 /// the fleet status lists them.
-const KINDS: [Kind; 5] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Lock, Kind::Status];
+const KINDS: [Kind; 6] = [Kind::Node, Kind::Cluster, Kind::Token, Kind::Lock, Kind::Status, Kind::Verdict];
 /// Delay between attempts to reach the Muster servers.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Delay before failing over to the next server.
@@ -77,8 +77,8 @@ pub(super) struct Records {
     answered: Option<Timestamp>,
     /// The last time at which the cache was in sync with a server that had Raft quorum.
     pub(super) confirmed: Option<Timestamp>,
-    /// Offset of the servers' clock from the local clock. Positive if the servers are ahead.
-    clock_ahead: SignedDuration,
+    /// The last verdict that a server sent.
+    last_verdict: Option<Verdict>,
 }
 
 impl FleetCache {
@@ -109,7 +109,11 @@ impl FleetCache {
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let is_reflected = |records: &Records| {
             let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
-            nodes.filter(|node| node.phase() == Phase::PendingApproval).count() <= refused
+            // The verdict arrives after the nodes.
+            let problems = records.last_verdict.iter().flat_map(|verdict| &verdict.problems);
+            let listed: BTreeSet<&String> =
+                problems.filter(|it| it.kind() == ProblemKind::Approval).flat_map(|it| &it.nodes).collect();
+            nodes.filter(|node| node.phase() == Phase::PendingApproval || listed.contains(&node.id)).count() <= refused
         };
         self.wait_until(APPROVAL_SYNC_TIMEOUT, is_reflected).await;
     }
@@ -256,20 +260,26 @@ impl Records {
         (self.status.stale, servers.collect())
     }
 
-    /// Computes the fleet's overall health and its problems. Scans every machine.
+    /// Returns the servers' verdict, or the outage that makes it unreliable.
     pub(super) fn verdict(&self) -> Verdict {
-        Verdict::evaluate(&FleetView {
-            nodes: self.nodes.values().collect(),
-            clusters: self.clusters.values().collect(),
-            status: Some(&self.status).filter(|status| status.stale || !status.servers.is_empty()),
-            contact: match &self.silent {
-                None => Contact::Responding,
-                Some((_, why)) if self.is_refused => Contact::Refused(why.clone()),
-                Some((_, why)) => Contact::Silent(why.clone()),
-            },
-            confirmed: self.confirmed,
-            now: now().checked_add(self.clock_ahead).unwrap_or_else(|_| now()),
-        })
+        let loading = || Verdict { sentence: "Loading …".to_owned(), ..Verdict::default() };
+        let last = self.last_verdict.clone().unwrap_or_else(loading);
+        let outage = match &self.silent {
+            Some((_, why)) if self.is_refused => Outage::Refused(why),
+            Some((_, why)) => Outage::Silent(why),
+            None if self.status.stale => Outage::NoQuorum,
+            None => return last,
+        };
+        Verdict { nodes_needing_attention: last.nodes_needing_attention, ..printable(outage.verdict(self.confirmed)) }
+    }
+
+    /// Summarizes the servers' health, such as "3 of 3 servers, server 1 leads".
+    pub(super) fn servers_header(&self) -> String {
+        match &self.silent {
+            Some(_) if !self.is_refused => "no server answers".to_owned(),
+            None if self.status != Status::default() => muster_verdict::servers_header(&self.status),
+            _ => String::new(),
+        }
     }
 
     /// Returns a warning if the cached data may be stale, along with the last request error, if
@@ -314,10 +324,8 @@ impl Records {
                 Item::Cluster(cluster) => drop(self.clusters.insert(id, cluster)),
                 Item::Token(token) => drop(self.tokens.insert(id, token)),
                 Item::Lock(lock) => drop(self.locks.insert(id, lock)),
-                Item::Status(status) => {
-                    self.clock_ahead = fleet_time(&status).map(|at| at.duration_since(now())).unwrap_or_default();
-                    self.status = status;
-                }
+                Item::Status(status) => self.status = status,
+                Item::Verdict(verdict) => self.last_verdict = Some(printable(verdict)),
                 Item::Server(_) | Item::User(_) => {}
             },
             Update::Removed(Kind::Node, id) => drop(self.nodes.remove(&id)),

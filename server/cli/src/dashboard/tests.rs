@@ -170,6 +170,21 @@ pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl I
         records.clusters.insert("c".into(), Cluster { spec: Some((&spec).into()), ..Cluster::default() });
         records.nodes.extend(nodes.into_iter().map(|node| (node.id.clone(), node)));
     });
+    send_verdict(fleet_cache);
+}
+
+/// Delivers the verdict that a server would send for the cached records.
+fn send_verdict(fleet_cache: &FleetCache) {
+    fleet_cache.change(|records| {
+        let (nodes, clusters) = (records.nodes.values().collect(), records.clusters.values().collect());
+        let verdict = muster_verdict::evaluate(&muster_verdict::FleetView {
+            nodes,
+            clusters,
+            status: None,
+            now: super::cache::now(),
+        });
+        records.update(Update::Put(String::new(), Box::new(Item::Verdict(verdict))));
+    });
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ use crate::client::reach::{Connection, Reachability};
 use crate::console::span;
 use crate::exit::{Exit, Failure};
 use crate::show::{Voters, label};
-use crate::verdict::{self, Contact, FleetView, Kind, Problem, Verdict, fleet_time};
+use crate::verdict::{self, Kind, Outage, Problem, Verdict};
 
 const DAY_S: i64 = 86_400;
 /// Warning period before the client certificate expires, in seconds. The CLI normally renews it 4
@@ -34,6 +34,8 @@ pub(crate) struct Fleet {
     pub(crate) probed: Vec<ServerProbe>,
     /// The status from a server that has quorum, or else from any server.
     pub(crate) status: Option<Status>,
+    /// The servers' verdict, or `None` if it could not be fetched.
+    pub(crate) verdict: Option<Verdict>,
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) events: Vec<Event>,
@@ -90,39 +92,28 @@ impl Fleet {
         diagnosis.skipped_checks.extend(self.skipped.iter().cloned());
     }
 
-    /// Evaluates the fleet's health as `muster status` and the dashboard do, and adds the
-    /// resulting summary and problems to `diagnosis`.
+    /// Adds the summary and the problems that `muster status` shows to `diagnosis`.
     fn add_verdict(&self, diagnosis: &mut Diagnosis) {
-        let status = self.status.as_ref();
         let refusal =
             self.probed.iter().filter_map(|it| it.answer.as_ref().err()).find(|it| it.exit == Exit::NotAllowed);
-        let verdict = Verdict::evaluate(&FleetView {
-            nodes: self.nodes.iter().collect(),
-            clusters: self.clusters.iter().collect(),
-            status,
-            contact: match (status, refusal) {
-                (Some(_), _) => Contact::Responding,
-                (None, Some(refusal)) => Contact::Refused(refusal.message.clone()),
-                // No message is needed, because each server gets its own finding.
-                (None, None) => Contact::Silent(String::new()),
-            },
-            confirmed: None,
-            now: status.and_then(fleet_time).unwrap_or(self.now),
-        });
+        let verdict = match (&self.status, &self.verdict, refusal) {
+            (None, _, Some(refusal)) => verdict::printable(Outage::Refused(&refusal.message).verdict(None)),
+            // No message is needed, because each server gets its own finding.
+            (None, _, None) => Outage::Silent("").verdict(None),
+            (Some(status), ..) if status.stale => Outage::NoQuorum.verdict(None),
+            (Some(_), fetched, _) => fetched.clone().unwrap_or_default(),
+        };
         diagnosis.findings.extend(verdict.problems.iter().map(|problem| self.finding(problem)));
-        // Without the lists, the fleet cannot be reported as healthy.
-        if !verdict.problems.is_empty() || (self.has("machines") && self.has("clusters")) {
-            diagnosis.sentence = verdict.sentence;
-        }
+        diagnosis.sentence = verdict.sentence;
     }
 
     /// Converts a problem into a finding. For a server that is down, adds the result of probing it
     /// from this machine.
     fn finding(&self, problem: &Problem) -> Finding {
-        let about = match problem.kind {
+        let about = match problem.kind() {
             _ if !problem.nodes.is_empty() => "machines",
             Kind::NoQuorum | Kind::NoLeader => "quorum",
-            _ if problem.condition == Some(ClusterCondition::CertificatesValid.into()) => "certificates",
+            _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
             Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
             Kind::ConfigurationMismatch => "clusters",
@@ -131,14 +122,14 @@ impl Fleet {
         };
         let mut servers = self.status.iter().flat_map(|status| &status.servers);
         let server =
-            servers.find(|it| problem.kind == Kind::ServerDown && problem.subject == format!("server {}", it.id));
+            servers.find(|it| problem.kind() == Kind::ServerDown && problem.subject == format!("server {}", it.id));
         let why = match server.and_then(|server| self.probe_of(server)).map(|probed| &probed.reached.connection) {
             Some(Connection::Accepted) => format!("{}. From here it can be reached", problem.reason),
             Some(connection) => format!("{}. From here: {connection}", problem.reason),
             None => problem.reason.clone(),
         };
         let severity =
-            if problem.severity == verdict::Severity::Broken { Severity::Problem } else { Severity::Warning };
+            if problem.severity() == verdict::Severity::Broken { Severity::Problem } else { Severity::Warning };
         Finding { severity, about, what: problem.what.clone(), why, fix: problem.next.clone() }
     }
 

@@ -3,14 +3,12 @@
 use std::net::IpAddr;
 
 use muster_cluster::Role;
-use muster_proto::admin::v1::{Cluster, Node, Rollout, RolloutPlan, node_maintenance::Step};
+use muster_proto::admin::v1::{Cluster, Node, Rollout, RolloutPlan};
 
 use crate::console::{format_timestamp, plain, plain_lines, span};
 use crate::show;
-use crate::show::Fields;
+use crate::show::{Fields, is_upgrade, running_rollout};
 
-/// Maximum number of names in a list of nodes. Any further nodes are only counted.
-const NAMES_SHOWN: usize = 40;
 /// Minimum number of control plane nodes that keep the API available while one of them is down.
 const HIGHLY_AVAILABLE_MIN: u32 = 3;
 
@@ -28,21 +26,6 @@ pub(crate) fn rollout_plan(name: &str, plan: &RolloutPlan) -> String {
         plan.steps.iter().map(|step| format!("  {:<9} {:>6}  {}", step.version, about(step.seconds), step.text));
     let warnings = plan.warnings.iter().map(|warning| format!("  warning: {warning}"));
     [head].into_iter().chain(steps).chain(warnings).map(|line| plain(&line)).collect::<Vec<_>>().join("\n")
-}
-
-/// Returns the cluster's rollout if one is in progress.
-pub(crate) fn running_rollout(cluster: &Cluster) -> Option<&Rollout> {
-    cluster.maintenance.as_ref()?.rollout.as_ref().filter(|rollout| rollout.ended.is_none())
-}
-
-/// Checks whether a rollout upgrades Kubernetes, rather than only changing the configuration.
-pub(crate) fn is_upgrade(rollout: &Rollout) -> bool {
-    rollout.generation == 0 || rollout.from != rollout.to
-}
-
-/// Returns the past participle for what a rollout does to a cluster: `upgraded` or `reconfigured`.
-pub(crate) fn rollout_participle(rollout: &Rollout) -> &'static str {
-    if is_upgrade(rollout) { "upgraded" } else { "reconfigured" }
 }
 
 /// Formats a rollout's progress, such as `upgrade to v1.34.3: kubelets, 12 of 40 machines`.
@@ -84,7 +67,7 @@ pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
 
 /// Formats the names of `nodes` as `w1, w2`, followed by `and 7 more` if the list is long.
 pub(crate) fn node_names<'a>(nodes: impl ExactSizeIterator<Item = &'a Node>) -> String {
-    plain(&show::first_names(nodes.map(show::label), NAMES_SHOWN))
+    plain(&muster_verdict::show::node_names(nodes))
 }
 
 /// Returns a warning if the cluster's API is unavailable while `node` is down.
@@ -159,14 +142,4 @@ pub(crate) fn add_to_cluster(fields: &mut Fields, cluster: &Cluster) {
         fields.below("Now", wait);
     }
     fields.below("Fix", maintenance.next);
-}
-
-/// Returns the current step of a machine's drain, reboot or update.
-pub(crate) fn step(node: &Node) -> Step {
-    node.maintenance.as_ref().map_or(Step::Idle, |maintenance| maintenance.step())
-}
-
-/// Returns the machine's maintenance status message, if any.
-pub(crate) fn maintenance_message(node: &Node) -> Option<&str> {
-    node.maintenance.as_ref().map(|maintenance| maintenance.message.as_str()).filter(|message| !message.is_empty())
 }

@@ -1,28 +1,16 @@
 //! `muster node adopt`: puts machines that already run Nodes under Muster's management.
 
-use muster_cluster::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
+use muster_cluster::facts::MEMBER_MISMATCH;
 use muster_cluster::requirements::NOT_CHECKED;
 use muster_proto::admin::v1::{Node, NodeRequest};
 use muster_proto::enrolment::v1::Phase;
+use muster_verdict::show::{finding, is_adoptable};
 
 use super::args::AdoptArgs;
 use super::{change_each, changed};
 use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
-
-/// Returns the message that the preflight check named `check` reported for `node`, if any. Returns
-/// `None` if the node has started to join or to be adopted.
-fn finding(node: &Node, check: &str) -> Option<String> {
-    let report = node.preflight.as_deref().filter(|_| node.steps.is_empty())?;
-    report.finding(check).map(|finding| finding.message.clone())
-}
-
-/// Checks whether the machine can be adopted: it reports that it is already running as the
-/// Kubernetes Node for which it was approved.
-pub(crate) fn is_adoptable(node: &Node) -> bool {
-    finding(node, CLUSTER_MEMBER).is_some()
-}
 
 pub(super) async fn run(
     args: &AdoptArgs,

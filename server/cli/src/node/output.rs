@@ -6,9 +6,9 @@ use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, 
 use muster_proto::enrolment::v1::Phase;
 
 use crate::console::{CellColour, Table, age, format_timestamp, plain, span, timestamp};
-use crate::show::{Columns, Fields};
+use crate::show::{Columns, Fields, in_maintenance, label};
 use crate::verdict::disconnected_reason;
-use crate::{cluster::output::condition, maintenance, show};
+use crate::{cluster::output::condition, show};
 
 const COLUMNS: Columns = Columns {
     all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION",
@@ -49,25 +49,6 @@ fn is_outdated(condition: &Condition) -> bool {
     condition.r#type == <&str>::from(NodeCondition::ConfigurationApplied)
 }
 
-/// Returns the maintenance status message of a Ready machine.
-fn in_maintenance(node: &Node) -> Option<&str> {
-    maintenance::output::maintenance_message(node).filter(|_| node.phase() == Phase::Ready)
-}
-
-/// Returns a node's status message without the suggested command at its end. The result is not
-/// escaped for the terminal.
-pub(crate) fn phase_reason(node: &Node) -> &str {
-    let separator = match node.phase() {
-        Phase::PendingApproval => ", ",
-        Phase::Locked | Phase::Denied => "; ",
-        _ => return in_maintenance(node).unwrap_or(&node.message),
-    };
-    match node.message.rsplit_once(separator) {
-        Some((reason, last)) if last.contains(&format!("{}`", node.id)) => reason,
-        _ => &node.message,
-    }
-}
-
 fn cells(node: &Node, now: Timestamp) -> [String; 15] {
     let none = Facts::default();
     let facts = node.facts.as_deref().unwrap_or(&none);
@@ -94,11 +75,6 @@ fn cells(node: &Node, now: Timestamp) -> [String; 15] {
 /// Formats the configuration generation that the node runs. Empty if it has reported none.
 fn generation(node: &Node) -> String {
     if node.configuration_generation == 0 { String::new() } else { node.configuration_generation.to_string() }
-}
-
-/// Returns the node's name, or its ID if it has no name yet.
-pub(crate) fn label(node: &Node) -> &str {
-    if node.name.is_empty() { &node.id } else { &node.name }
 }
 
 /// Returns the machine's reported host name if it differs from the node's name.

@@ -11,11 +11,6 @@ use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure, optional};
 use crate::operation;
 
-/// Checks whether the node's removal has started and not finished.
-pub(crate) fn is_being_removed(node: &Node) -> bool {
-    node.maintenance.as_ref().is_some_and(|maintenance| !maintenance.removal_stage.is_empty())
-}
-
 /// Starts the removal of one node with the default options, and returns the node.
 pub(super) async fn start(client: Client, request: &NodeRequest) -> tonic::Result<tonic::Response<Node>> {
     let NodeRequest { request_id, node, reason, .. } = request.clone();

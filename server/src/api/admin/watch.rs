@@ -75,7 +75,7 @@ async fn feed(scope: Scope, revision: Option<Revision>, reader: StreamSender<Wat
         let _ = server.store.confirm().await;
         sleep(ROUND_INTERVAL_MIN).await;
     }
-    let shows_servers = scope.kinds.contains(&Kind::Server) || scope.kinds.contains(&Kind::Status);
+    let shows_servers = scope.kinds.iter().any(|kind| matches!(kind, Kind::Server | Kind::Status | Kind::Verdict));
     let group_status = async || match timeout(QUORUM_TIMEOUT, raft_group::best_effort_status(&server)).await {
         Ok((seen, confirmed)) => (seen, confirmed.is_err()),
         Err(_) => (server.store.status(), true),
@@ -177,7 +177,7 @@ impl Feed {
         // Yield periodically: 10,000 checks that send nothing must not block the thread.
         tokio::task::coop::consume_budget().await;
         let (kind, id) = (key.0.into(), key.1.clone());
-        if let Some(item) = self.scope.view(key.0, &id, group, digests) {
+        if let Some(item) = self.scope.view(key.0, &id, group, digests).await {
             let digest = scope::digest(&item);
             if self.sent.insert(key, digest) != Some(digest) {
                 self.send(Change::Put(Put { kind, id, item: Some(item) })).await?;

@@ -256,6 +256,7 @@ async fn describe_command_accepts_kind_and_name_separated_by_a_slash_or_a_space(
 async fn status_prints_summary_and_sets_exit_code() {
     let result = run("status", mk_world()).await;
     assert!(result.outcome == Ok(Exit::NeedsAttention) && result.out.starts_with("1 problem: "), "{}", result.out);
+    assert_eq!(result.fake.world().calls, 1, "no list is fetched");
     let result = run("status", World { nodes: Vec::new(), ..mk_world() }).await;
     assert_eq!(result.outcome, Ok(Exit::Done));
     assert!(result.out.contains("server 1 (this one)"), "{}", result.out);

@@ -104,7 +104,7 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let waiting = node.and_then(|id| view.nodes.get(id)).filter(|node| may_approve(node, view.role()));
     html! {
         section.card id=[node.map(|id| format!("need-{id}"))] {
-            h3 class=(parts::class(StatusCategory::of_severity(Some(problem.severity)))) {
+            h3 class=(parts::class(StatusCategory::of_severity(Some(problem.severity())))) {
                 @if let Some(id) = node { a href={ "/machine/" (id) } { (problem.heading()) } }
                 @else if problem.condition.is_some() { a href={ "/cluster/" (problem.subject) } { (problem.heading()) } }
                 @else { (problem.heading()) }

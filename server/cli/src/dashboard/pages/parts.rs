@@ -51,7 +51,7 @@ pub(super) fn page(title: &str, view: &View<'_>, content: &Markup) -> Markup {
                         }
                     }
                     span.quiet #servers data-live {
-                        (verdict.servers)
+                        (view.servers_header())
                     }
                     @if let Some(user) = view.user {
                         form.quiet method="post" action="/sign-out" { (plain(&user.name)) " " button { "Sign out" } }

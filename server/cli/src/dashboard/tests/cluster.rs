@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
 
 use super::*;
 use crate::dashboard::actions::Action;
-use crate::verdict::tests::{mk_condition, mk_conditions};
+use muster_verdict::testing::{mk_condition, mk_conditions};
 
 fn mk_joined(number: usize, step: Step) -> Node {
     Node {
@@ -19,6 +19,7 @@ fn mk_joined(number: usize, step: Step) -> Node {
 
 fn change_cluster(pages: &Pages, change: impl Fn(&mut Cluster)) {
     pages.fleet_cache.change(|records| records.clusters.values_mut().for_each(change));
+    send_verdict(&pages.fleet_cache);
 }
 
 /// Lists the operations that the forms of a page send.

@@ -33,6 +33,7 @@ async fn upgrade_is_shown_with_its_progress_blockers_timeline_and_a_retry_button
     pages
         .fleet_cache
         .change(|records| records.clusters.values_mut().for_each(|it| it.maintenance = maintenance.clone()));
+    send_verdict(&pages.fleet_cache);
     for (path, texts) in [
         ("/", ["<span>4 of 9</span>", "upgrade to v1.37.0: kubelets", "&lt;b&gt;budget db"]),
         ("/time", ["prod to v1.37.0", "control-planes: 5m", "drain: 100s"]),

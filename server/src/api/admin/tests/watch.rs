@@ -109,7 +109,7 @@ async fn watch_sends_all_existing_objects_and_then_only_heartbeats_while_nothing
     assert_eq!(summarize(&list)[0], "reset, too old: false");
     let puts = list.into_iter().filter_map(|change| if let Change::Put(put) = change { Some(put) } else { None });
     let puts: Vec<_> = puts.collect();
-    assert_eq!(puts.iter().map(|put| put.kind).collect::<BTreeSet<_>>(), (1..=7).collect());
+    assert_eq!(puts.iter().map(|put| put.kind).collect::<BTreeSet<_>>(), (1..=8).collect());
     let listed: Vec<Node> =
         served.admin.list_nodes(served.request(Default::default())).await.unwrap().into_inner().items;
     assert_eq!(puts[0].item, Some(Item::Node(listed[0].clone())));
@@ -241,5 +241,16 @@ async fn watch_suggests_admin_only_commands_to_administrators_only() {
         let Change::Put(put) = &list[1] else { panic!("{list:?}") };
         assert!(matches!(&put.item, Some(Item::Node(node)) if node.next.contains("unlock") == has_command), "{put:?}");
     }
+    served.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_sends_the_verdict_when_it_changes() {
+    let served = AdminHarness::start().await;
+    let mut watcher = Watcher::open(&served, watch_request(&[Kind::Verdict], "")).await;
+    assert_eq!(summarize(&watcher.round().await)[1..], ["put Verdict "]);
+    served.enrol(A).await;
+    let Item::Verdict(verdict) = watcher.item().await else { panic!("no verdict") };
+    assert!(verdict.needs().any(|it| it.what.ends_with("waits for approval") && it.nodes == [A]), "{verdict:?}");
     served.stop().await;
 }

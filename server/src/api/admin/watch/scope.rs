@@ -50,6 +50,7 @@ impl Scope {
         }
         kinds.retain(|kind| request.kinds.is_empty() || request.kinds.contains(&(*kind).into()));
         kinds.retain(|kind| within.is_fleet() || !matches!(kind, Kind::Server | Kind::User));
+        kinds.retain(|kind| request.cluster.is_empty() || *kind != Kind::Verdict);
         server.store.read(|state| {
             let cluster = (!request.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &request.cluster));
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
@@ -106,7 +107,7 @@ impl Scope {
                 Kind::Lock => clusters.flat_map(locks).collect(),
                 Kind::Server => to_strings(state.servers.keys().chain(seen.members.keys())),
                 Kind::User => to_strings(state.users.keys()),
-                Kind::Status => vec![String::new()],
+                Kind::Status | Kind::Verdict => vec![String::new()],
                 Kind::Unspecified => Vec::new(),
             }
         })
@@ -114,7 +115,13 @@ impl Scope {
 
     /// Reads one object from the replicated state and converts it to its protobuf message. Returns
     /// `None` if the object no longer exists or does not match the watch's filters.
-    pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group, digests: &mut Digests) -> Option<Item> {
+    pub(super) async fn view(
+        &self,
+        kind: Kind,
+        id: &str,
+        (seen, stale): &Group,
+        digests: &mut Digests,
+    ) -> Option<Item> {
         let (server, store) = (&self.server, &self.server.store);
         match kind {
             Kind::Node => self.nodes.view_with(server, &id.into(), nodes::wire::render_with, digests).map(Item::Node),
@@ -132,6 +139,11 @@ impl Scope {
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
                 Some(Item::Status(fleet::api::render(server, (seen, *stale), cluster, (self.role, &self.within))))
+            }
+            Kind::Verdict => {
+                let access = (self.role, &self.within);
+                let status = fleet::api::render(server, (seen, *stale), "", access);
+                Some(Item::Verdict(fleet::api::verdict::evaluate(server, &status, access).await))
             }
             Kind::Unspecified => None,
         }

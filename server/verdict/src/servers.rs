@@ -1,8 +1,9 @@
 //! Problems of Muster's own servers.
 
+use jiff::Timestamp;
 use muster_proto::admin::v1::{Server, Status, server::State};
 
-use super::{Contact, FleetView, Kind, Problem, Severity};
+use super::{FleetView, Kind, Problem, Severity, Verdict, problem_sentence};
 
 const FLEET: &str = "the fleet";
 
@@ -14,11 +15,30 @@ pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
     status.servers.iter().filter(is_member)
 }
 
-/// Returns a problem if the Muster servers are unreachable, reject this user or have no quorum.
-pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
-    let last = known.confirmed.map(|at| format!(" (last confirmed {})", at.strftime("%F %T UTC"))).unwrap_or_default();
-    let (kind, what, reason, next) = match &known.contact {
-        Contact::Silent(why) => (
+/// The reason why a fleet's health is unknown.
+#[derive(Debug, Clone, Copy)]
+pub enum Outage<'a> {
+    /// No server responds. Contains the last error.
+    Silent(&'a str),
+    /// The servers reject this user. Contains their error message.
+    Refused(&'a str),
+    /// A server responds, but no quorum confirms its state.
+    NoQuorum,
+}
+
+impl Outage<'_> {
+    /// Returns a verdict with this outage as its only problem. `confirmed` is when a quorum last
+    /// confirmed the client's data, if known.
+    pub fn verdict(self, confirmed: Option<Timestamp>) -> Verdict {
+        let problems = vec![outage_problem(self, confirmed)];
+        Verdict { sentence: problem_sentence(&problems).unwrap_or_default(), problems, ..Verdict::default() }
+    }
+}
+
+fn outage_problem(outage: Outage<'_>, confirmed: Option<Timestamp>) -> Problem {
+    let last = confirmed.map(|at| format!(" (last confirmed {})", at.strftime("%F %T UTC"))).unwrap_or_default();
+    let (kind, what, reason, next) = match outage {
+        Outage::Silent(why) => (
             Kind::NoServer,
             "no server answers",
             one_line(&format!(
@@ -28,13 +48,13 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
             "on each server's host: systemctl start muster; if they run, test each with muster doctor; if all \
              disks are lost: muster server init --restore (docs/troubleshooting/disaster-recovery.md)",
         ),
-        Contact::Refused(why) => (
+        Outage::Refused(why) => (
             Kind::Refused,
             "the servers reject this user",
             one_line(why),
             "an administrator can give you access again: muster user add NAME --role ROLE --to FOLDER",
         ),
-        Contact::Responding if known.status?.stale => (
+        Outage::NoQuorum => (
             Kind::NoQuorum,
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
@@ -42,9 +62,8 @@ pub(super) fn outage(known: &FleetView<'_>) -> Option<Problem> {
              if most are lost for good, on one that is left: muster storage force-new-cluster \
              (docs/troubleshooting/disaster-recovery.md)",
         ),
-        Contact::Responding => return None,
     };
-    Some(Problem::new(kind, FLEET, what, &reason, next))
+    Problem::new(kind, FLEET, what, &reason, next)
 }
 
 fn one_line(text: &str) -> String {
@@ -63,7 +82,7 @@ fn no_leader(status: &Status) -> Option<Problem> {
     let reason = "the servers may be electing one, which takes about a second; changes wait for it";
     let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "try again: muster status");
     let is_unknown = members(status).any(|server| server.state() == State::Unknown);
-    is_unknown.then_some(Problem { severity: Severity::Notice, ..problem })
+    is_unknown.then_some(Problem { severity: Severity::Notice.into(), ..problem })
 }
 
 fn of_server(server: &Server) -> Option<Problem> {
@@ -72,7 +91,7 @@ fn of_server(server: &Server) -> Option<Problem> {
     if server.state() == State::Pending {
         let what = format!("{subject} ({address}) requests to join");
         let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, &server.next);
-        return Some(Problem { severity: Severity::Decide, ..problem });
+        return Some(Problem { severity: Severity::Decide.into(), ..problem });
     }
     if server.state() != State::Unreachable {
         return None;
@@ -97,17 +116,15 @@ fn rollback(status: &Status) -> Option<Problem> {
 }
 
 /// Summarizes how many servers are reachable and which one is the leader.
-pub(super) fn header(known: &FleetView<'_>) -> String {
-    match (&known.contact, known.status) {
-        (Contact::Silent(_), _) => "no server answers".to_owned(),
-        (Contact::Refused(_), _) | (_, None) => String::new(),
-        (_, Some(status)) if status.stale => "no quorum: changes are refused".to_owned(),
-        (_, Some(Status { leader_id: 0, .. })) => "leader election in progress".to_owned(),
-        (_, Some(status)) if !status.user_clusters.is_empty() => format!("server {} leads", status.leader_id),
-        (_, Some(status)) => {
+pub fn header(status: &Status) -> String {
+    match status.leader_id {
+        _ if status.stale => "no quorum: changes are refused".to_owned(),
+        0 => "leader election in progress".to_owned(),
+        leader if !status.user_clusters.is_empty() => format!("server {leader} leads"),
+        leader => {
             let is_responding = |server: &&Server| !matches!(server.state(), State::Unreachable | State::Unknown);
             let (answering, all) = (members(status).filter(is_responding).count(), members(status).count());
-            format!("{answering} of {all} servers, server {} leads", status.leader_id)
+            format!("{answering} of {all} servers, server {leader} leads")
         }
     }
 }

@@ -16,7 +16,7 @@ fn failure(known: &FleetView<'_>, backups: &ScheduledBackups) -> Option<Problem>
     let next = "fix the cause, then: muster backup now";
     if !backups.overdue {
         let problem = Problem::new(Kind::BackupFailed, FLEET, "the last backup had an error", &backups.error, next);
-        return (!backups.error.is_empty()).then_some(Problem { severity: Severity::Notice, ..problem });
+        return (!backups.error.is_empty()).then_some(Problem { severity: Severity::Notice.into(), ..problem });
     }
     let what = match &backups.last {
         Some(last) => format!("no scheduled backup has succeeded{}", duration_suffix(known.since(last.taken.as_ref()))),

@@ -11,35 +11,10 @@ use muster_proto::enrolment::v1::Phase;
 use strum::VariantArray as _;
 
 use super::*;
-use crate::console::testing::{ago, noon};
+use crate::testing::{ago, mk_condition, mk_conditions, noon};
 
 mod conditions;
 mod maintenance;
-
-/// Creates a condition that has had its status for an hour.
-pub(crate) fn mk_condition(kind: &str, status: ConditionStatus, reason: &str, nodes: &[&str]) -> Condition {
-    Condition {
-        r#type: kind.into(),
-        status: status.into(),
-        reason: reason.into(),
-        message: String::new(),
-        last_transition_time: ago(3600),
-        nodes: nodes.iter().map(ToString::to_string).collect(),
-    }
-}
-
-/// Creates all conditions of a cluster: the given ones, and healthy ones for the others.
-pub(crate) fn mk_conditions(given: &[Condition]) -> Vec<Condition> {
-    let one = |kind: &ClusterCondition| {
-        let healthy = mk_condition(kind.into(), ConditionStatus::True, "Ready", &[]);
-        let is_optional = matches!(
-            kind,
-            ClusterCondition::Drifted | ClusterCondition::VirtualIpReady | ClusterCondition::EtcdDataIntact
-        );
-        crate::show::find_condition(given, kind).cloned().or((!is_optional).then_some(healthy))
-    };
-    ClusterCondition::VARIANTS.iter().filter_map(one).collect()
-}
 
 fn mk_status() -> Status {
     let server = |id| Server { id, state: State::Follower.into(), role: "voter".into(), ..Server::default() };
@@ -64,7 +39,7 @@ fn mk_pool(size: usize, disconnected: &[(DisconnectCause, i64)]) -> Vec<Node> {
 }
 
 fn evaluate(nodes: &[Node], status: &Status) -> Verdict {
-    Verdict::evaluate(&FleetView {
+    crate::evaluate(&FleetView {
         nodes: nodes.iter().collect(),
         status: Some(status),
         now: noon(),
@@ -92,7 +67,7 @@ fn control_plane_that_waits_for_a_cluster_file_is_reported_at_once() {
         let conditions = mk_conditions(&[mk_condition("ConfigurationApplied", ConditionStatus::False, reason, &[])]);
         let cluster = Cluster { id: "prod".into(), conditions, ..Cluster::default() };
         let known = FleetView { nodes: vec![&node], clusters: vec![&cluster], now: noon(), ..FleetView::default() };
-        assert_eq!(Verdict::evaluate(&known).problems.iter().any(|it| it.kind == Kind::Stuck), is_reported);
+        assert_eq!(crate::evaluate(&known).problems.iter().any(|it| it.kind() == Kind::Stuck), is_reported);
     }
 }
 
@@ -161,7 +136,7 @@ fn missing_network_plugin_is_tolerated_for_five_minutes_after_the_manifests_are_
         let manifests = manifests.map(|state| ManifestsStatus { state: state.into(), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
-        Verdict::evaluate(&FleetView { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
+        crate::evaluate(&FleetView { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
     };
     let needed = "1 problem: w0 has no network plugin.";
     assert_eq!(
@@ -178,7 +153,7 @@ fn manifests_that_fail_to_apply_need_attention_after_one_minute() {
         let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
-        Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
+        crate::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
     assert_eq!(
         summarize(Manifests::Failed, 59),
@@ -197,7 +172,7 @@ fn outdated_cluster_keys_are_reported_only_if_they_affect_the_latest_etcd_snapsh
         let snapshots = Some(EtcdSnapshots { items: items.map(Clone::clone).into(), ..Default::default() });
         let (cluster, status) = (Cluster { spec: Some((&spec).into()), snapshots, ..Cluster::default() }, mk_status());
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
-        Verdict::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
+        crate::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
     assert!(summarize([&EtcdSnapshot::default(), &stale]).contains("are outdated"));
     assert!(summarize([&stale, &EtcdSnapshot::default()]).starts_with("No problems"));
@@ -207,7 +182,7 @@ fn outdated_cluster_keys_are_reported_only_if_they_affect_the_latest_etcd_snapsh
 fn other_problems_are_not_reported_while_the_fleet_has_no_quorum() {
     let verdict = evaluate(&mk_pool(1, &[(DisconnectCause::Silent, 900)]), &Status { stale: true, ..mk_status() });
     assert_eq!(verdict.sentence, "1 problem: the servers have no quorum.");
-    assert_eq!(verdict.servers, "no quorum: changes are refused");
+    assert_eq!(servers_header(&Status { stale: true, ..mk_status() }), "no quorum: changes are refused");
 }
 
 #[test]

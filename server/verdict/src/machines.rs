@@ -28,15 +28,15 @@ const KUBELET_START_S: i64 = 60;
 /// Seconds that a network plugin may take to pull its images and start on a new node.
 const PLUGIN_START_S: i64 = 5 * 60;
 
-/// Returns the state of each machine by ID, and all machine problems.
-pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>, Vec<Problem>) {
+/// Returns the sorted IDs of the machines that need attention, and all machine problems.
+pub(super) fn evaluate(known: &FleetView<'_>) -> (Vec<String>, Vec<Problem>) {
     let mut pools: BTreeMap<(&str, &str), Vec<&Node>> = BTreeMap::new();
     for node in known.nodes.iter().filter(|node| !matches!(node.phase(), Phase::PendingApproval | Phase::Denied)) {
         pools.entry((&node.cluster, &node.pool)).or_default().push(node);
     }
     let mut problems: Vec<Problem> = pools.values().flat_map(|pool| disconnected::of_pool(known, pool)).collect();
     let expecting_plugin = clusters_expecting_plugin(known);
-    let (mut states, mut kinds) = (BTreeMap::new(), BTreeMap::<Kind, Vec<&Node>>::new());
+    let (mut needing_attention, mut kinds) = (Vec::<String>::new(), BTreeMap::<Kind, Vec<&Node>>::new());
     let mut rebooted: Vec<&Node> = Vec::new();
     for node in &known.nodes {
         let kind = kind(known, node, expecting_plugin.contains(&node.cluster));
@@ -49,18 +49,20 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
             (None, _) if show::step(node) == Step::Failed => MachineState::NeedsAttention,
             (None, Phase::Denied) => MachineState::Denied,
             (None, Phase::Ready) => MachineState::Ready,
-            (None, _) if maintenance::verdict::is_rebooting(known, node) => MachineState::NeedsAttention,
+            (None, _) if maintenance::is_rebooting(known, node) => MachineState::NeedsAttention,
             (None, _) => MachineState::Joining,
         };
         let is_reported = kind.is_some() && node.disconnected.is_none();
-        if state != MachineState::Ready && !is_reported && maintenance::verdict::is_rebooting(known, node) {
+        if state != MachineState::Ready && !is_reported && maintenance::is_rebooting(known, node) {
             rebooted.push(*node);
         }
-        states.insert(node.id.clone(), state);
+        needing_attention.extend((state == MachineState::NeedsAttention).then(|| node.id.clone()));
     }
+    needing_attention.sort();
     problems.extend(rebooting(&rebooted));
-    let is_rejoining =
-        |node: &&Node| node.rejoins_automatically && states.get(&node.id) == Some(&MachineState::Joining);
+    let is_rejoining = |node: &&Node| {
+        node.rejoins_automatically && MachineState::of(node, &needing_attention) == MachineState::Joining
+    };
     problems.extend(rejoining(&known.nodes.iter().copied().filter(is_rejoining).collect::<Vec<_>>()));
     for (kind, mut nodes) in kinds {
         nodes.sort_by_key(|&node| (-in_phase_s(known, node), &node.name));
@@ -69,7 +71,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (BTreeMap<String, MachineState>
             few => problems.extend(few.iter().map(|node| machine_problem(known, kind, node))),
         }
     }
-    (states, problems)
+    (needing_attention, problems)
 }
 
 /// Returns a single notice for all machines that have not yet become Ready after a requested reboot.
@@ -82,7 +84,11 @@ fn rebooting(nodes: &[&Node]) -> Option<Problem> {
     let names = truncated_list(nodes.iter().map(|node| show::label(node)));
     let reason = format!("Muster has rebooted {names}, and waits for the Ready condition");
     let problem = Problem::new(Kind::Rebooting, &names, &what, &reason, "to follow the progress: muster get nodes");
-    Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
+    Some(Problem {
+        severity: Severity::Notice.into(),
+        nodes: nodes.iter().map(|node| node.id.clone()).collect(),
+        ..problem
+    })
 }
 
 /// Returns a single notice for all workers that are rejoining automatically.
@@ -96,7 +102,11 @@ fn rejoining(nodes: &[&Node]) -> Option<Problem> {
     let names = truncated_list(names.iter().map(String::as_str));
     let reason = format!("{names}: recognized by their device keys, they join as soon as their control plane is up");
     let problem = Problem::new(Kind::Rejoining, &names, &what, &reason, "to follow them: muster get nodes");
-    Some(Problem { severity: Severity::Notice, nodes: nodes.iter().map(|node| node.id.clone()).collect(), ..problem })
+    Some(Problem {
+        severity: Severity::Notice.into(),
+        nodes: nodes.iter().map(|node| node.id.clone()).collect(),
+        ..problem
+    })
 }
 
 fn in_phase_s(known: &FleetView<'_>, node: &Node) -> i64 {
@@ -111,19 +121,18 @@ fn kind(known: &FleetView<'_>, node: &Node, expects_plugin: bool) -> Option<Kind
         (Phase::Locked, _) => Some(Kind::Locked),
         (Phase::Failed, _) => Some(Kind::Failed),
         // The cluster's maintenance reports a removal that fails or stalls.
-        _ if crate::node::is_being_removed(node) => None,
-        (_, problem) if maintenance::verdict::is_rebooting(known, node) => {
+        _ if show::is_being_removed(node) => None,
+        (_, problem) if maintenance::is_rebooting(known, node) => {
             let is_down = problem == HealthProblem::KubeletDown && in_phase_s(known, node) >= KUBELET_START_S;
             is_down.then_some(Kind::KubeletDown)
         }
         (Phase::WaitingForNodeReady, _) if is_node_deleted(node) && !node.rejoins_automatically => {
             // The restore brings the Node back, so the user must not remove the machine.
             let is_own = |cluster| show::cluster_name(cluster) == node.cluster;
-            let has_changed_data =
-                known.clusters.iter().any(|it| is_own(it) && maintenance::verdict::data_pause(it).is_some());
+            let has_changed_data = known.clusters.iter().any(|it| is_own(it) && maintenance::data_pause(it).is_some());
             (!has_changed_data).then_some(Kind::NodeMissing)
         }
-        (Phase::Preflight, _) if crate::node::is_adoptable(node) => Some(Kind::Adoption),
+        (Phase::Preflight, _) if show::is_adoptable(node) => Some(Kind::Adoption),
         (_, HealthProblem::InstallFailing) => Some(Kind::InstallFailing),
         (_, HealthProblem::PreflightFailing) => Some(Kind::PreflightFailing),
         (_, HealthProblem::KubeletDown) => Some(Kind::KubeletDown),
@@ -224,7 +233,7 @@ fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
     let what = format!("{name} {}{time}", problem_phrases(kind).0);
     let problem = Problem::new(kind, &name, &what, show::phase_reason(node), &next(known, kind, node));
     let severity = if matches!(kind, Kind::Approval | Kind::Adoption) { Severity::Decide } else { Severity::Broken };
-    Problem { severity, nodes: vec![node.id.clone()], ..problem }
+    Problem { severity: severity.into(), nodes: vec![node.id.clone()], ..problem }
 }
 
 /// Creates a single problem for the machines in `all`, which have the same kind of problem. Its

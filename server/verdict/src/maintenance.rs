@@ -5,7 +5,7 @@ use muster_cluster::release::VersionNumbers;
 use muster_proto::admin::v1::{Cluster, Node, SafetyPause, node_maintenance::Step};
 
 use crate::show::{self, cluster_name};
-use crate::verdict::{FleetView, Kind, Problem, Severity, duration_suffix};
+use crate::{FleetView, Kind, Problem, Severity, duration_suffix};
 
 /// Seconds without progress after which maintenance needs attention.
 const STALL_THRESHOLD_S: i64 = 30 * 60;
@@ -62,7 +62,7 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     }
     let (what, next) = (format!("the {work} of {name} is paused"), format!("muster cluster resume {name}"));
     let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", &next);
-    maintenance.paused.then_some(Problem { severity: Severity::Notice, ..paused })
+    maintenance.paused.then_some(Problem { severity: Severity::Notice.into(), ..paused })
 }
 
 /// Returns the target version of a cancelled upgrade that may have left the control plane nodes on
@@ -71,7 +71,8 @@ pub(crate) fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String
     let upgrade = cluster.maintenance.as_ref()?.rollout.as_ref().filter(|upgrade| upgrade.cancelled)?;
     let version =
         &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes" && stage.generation == 0)?.version;
-    (VersionNumbers::of(&show::spec(cluster).kubernetes.version) < VersionNumbers::of(version)).then(|| version.clone())
+    let runs = cluster.spec.as_ref().and_then(|spec| spec.kubernetes.as_ref()).map_or("", |it| it.version.as_str());
+    (VersionNumbers::of(runs) < VersionNumbers::of(version)).then(|| version.clone())
 }
 
 /// Returns whether Muster asked the machine to reboot and the reboot has not timed out yet.

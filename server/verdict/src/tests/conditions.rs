@@ -44,13 +44,7 @@ fn unknown(kind: &str, seconds: i64) -> Condition {
 impl Fleet {
     fn verdict(&self) -> Verdict {
         let (nodes, clusters) = (self.nodes.iter().collect(), vec![&self.cluster]);
-        Verdict::evaluate(&FleetView {
-            nodes,
-            clusters,
-            status: Some(&mk_status()),
-            now: noon(),
-            ..FleetView::default()
-        })
+        crate::evaluate(&FleetView { nodes, clusters, status: Some(&mk_status()), now: noon() })
     }
 
     fn headings(&self) -> Vec<String> {
@@ -104,7 +98,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         let condition =
             Condition { last_transition_time: ago(0), message: "why".into(), ..failed(kind, reason, &["w1"]) };
         let problem = mk_fleet(3, &[condition]).only();
-        assert_eq!((problem.severity, problem.condition), (Severity::Broken, Some(kind)));
+        assert_eq!((problem.severity(), problem.condition.as_deref()), (Severity::Broken, Some(kind)));
         assert!(problem.what.contains(what) && problem.next.contains(fix), "{problem:#?}");
         assert_eq!(problem.reason, format!("why; {kind} is False ({reason})"));
     }
@@ -165,7 +159,8 @@ fn etcd_problems_are_listed_before_api_server_and_scheduler_and_dns_problems() {
         failed("APIServersReady", "CrashLoop", &["w1"]),
         failed("EtcdMembersReady", "MemberDown", &["w0"]),
     ];
-    let listed: Vec<_> = mk_fleet(3, &conditions).verdict().problems.iter().filter_map(|it| it.condition).collect();
+    let listed: Vec<_> =
+        mk_fleet(3, &conditions).verdict().problems.into_iter().filter_map(|it| it.condition).collect();
     assert_eq!(listed, ["EtcdMembersReady", "APIServersReady", "SchedulerReady", "DNSReady"]);
 }
 
@@ -192,7 +187,7 @@ fn root_cause_search_terminates_for_every_pair_of_unhealthy_conditions() {
 fn drift_is_reported_as_a_problem_but_a_running_rollout_is_not() {
     let drift = mk_fleet(1, &[mk_condition("Drifted", True, "LocalChanges", &["w0"])]).only();
     assert_eq!(
-        (drift.severity, drift.what.as_str()),
+        (drift.severity(), drift.what.as_str()),
         (Severity::Broken, "prod has drifted from its cluster file on w0")
     );
     assert!(drift.next.contains("muster cluster describe prod") && drift.next.contains("--overwrite-drift"));
@@ -226,7 +221,7 @@ fn disconnected_machine_is_reported_as_the_cause_when_its_etcd_member_is_down() 
     // On its own, this machine would be only a notice.
     let fleet = mk_fleet(3, &conditions).disconnected(0, DisconnectCause::Unseen, 40);
     let problem = fleet.only();
-    assert_eq!((problem.what.as_str(), problem.severity), ("w0 is disconnected", Severity::Broken));
+    assert_eq!((problem.what.as_str(), problem.severity()), ("w0 is disconnected", Severity::Broken));
     assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
     assert!(problem.next.contains("muster node remove w0 --powered-off"), "{problem:#?}");
     assert!(problem.next.contains("muster node replace w0 --powered-off"), "{problem:#?}");
@@ -249,7 +244,7 @@ fn disconnection_of_the_only_control_plane_node_is_reported_as_the_cause_of_an_a
 #[test]
 fn failure_caused_by_ongoing_maintenance_does_not_need_attention() {
     let severity =
-        |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity;
+        |planes, condition: Condition| mk_fleet(planes, &[condition]).at_step(0, Step::Working).only().severity();
     assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0"])), Severity::Notice);
     assert_eq!(severity(3, failed("APIServersReady", "NotReady", &["w0", "w1"])), Severity::Broken);
     assert_eq!(severity(3, failed("EndpointReady", "EndpointUnreachable", &[])), Severity::Broken);
@@ -265,15 +260,18 @@ fn failure_caused_by_ongoing_maintenance_does_not_need_attention() {
     renewing.cluster.control_plane_certificates = vec![plane];
     rebooting.nodes[0].maintenance =
         Some(NodeMaintenance { reconnect_deadline: ago(-60), ..NodeMaintenance::default() });
-    assert_eq!([joining, renewing, rebooting].map(|it| it.only().severity), [Severity::Notice; 3]);
+    assert_eq!([joining, renewing, rebooting].map(|it| it.only().severity()), [Severity::Notice; 3]);
 }
 
 #[test]
 fn dns_failure_is_tolerated_for_a_limited_time_while_dns_starts_or_a_node_is_drained() {
     let starting = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "Starting", &[]) };
-    assert_eq!([299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity), [Severity::Notice, Severity::Broken]);
+    assert_eq!(
+        [299, 300].map(|it| mk_fleet(1, &[starting(it)]).only().severity()),
+        [Severity::Notice, Severity::Broken]
+    );
     let down = |seconds| Condition { last_transition_time: ago(seconds), ..failed("DNSReady", "NoEndpoints", &[]) };
-    let at = |(step, seconds)| mk_fleet(1, &[down(seconds)]).at_step(0, step).only().severity;
+    let at = |(step, seconds)| mk_fleet(1, &[down(seconds)]).at_step(0, step).only().severity();
     let cases = [(Step::Draining, 59), (Step::Draining, 60), (Step::Drained, 0)];
     assert_eq!(cases.map(at), [Severity::Notice, Severity::Broken, Severity::Broken]);
 
@@ -315,5 +313,5 @@ fn blocked_certificate_renewal_is_reported_as_needing_no_action_yet() {
     fleet.cluster.control_plane_certificates = vec![plane];
     assert_eq!(fleet.headings(), ["certificates of w0 in prod are not renewed (no action needed yet)"]);
     assert_eq!(fleet.only().next, "resume it");
-    assert_eq!(mk_fleet(1, &[failed("SnapshotRecent", "Overdue", &[])]).only().severity, Severity::Notice);
+    assert_eq!(mk_fleet(1, &[failed("SnapshotRecent", "Overdue", &[])]).only().severity(), Severity::Notice);
 }

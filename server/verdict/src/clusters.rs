@@ -19,8 +19,8 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(certificates(known, cluster));
         problems.extend(stale_pki(cluster));
         problems.extend(configuration::problems(known, cluster));
-        problems.extend(maintenance::verdict::safety_pauses(cluster));
-        problems.extend(maintenance::verdict::problem(known, cluster));
+        problems.extend(maintenance::safety_pauses(cluster));
+        problems.extend(maintenance::problem(known, cluster));
     }
     problems
 }
@@ -32,7 +32,10 @@ fn manifests(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let next = "correct the files, name them under manifests: in the cluster file, then muster cluster apply -f FILE";
     let is_new = known.since(failed.since.as_ref()) < MANIFESTS_GRACE_S;
     let severity = if is_new { Severity::Notice } else { Severity::Broken };
-    Some(Problem { severity, ..Problem::new(Kind::ManifestsFailed, &name, &what, &failed.message, next) })
+    Some(Problem {
+        severity: severity.into(),
+        ..Problem::new(Kind::ManifestsFailed, &name, &what, &failed.message, next)
+    })
 }
 
 /// Returns a notice if a cluster's certificates are still valid, but their renewal is blocked or
@@ -42,7 +45,7 @@ fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
     let condition = show::find_condition(&cluster.conditions, kind).filter(|it| show::is_healthy(it))?;
     matches!(condition.reason.as_str(), "RenewalHeld" | "CAExpiresSoon").then(|| {
         let problem = advice::describe(known, cluster, kind, condition);
-        Problem { kind: Kind::CertificatesExpiring, severity: Severity::Notice, ..problem }
+        Problem { kind: Kind::CertificatesExpiring.into(), severity: Severity::Notice.into(), ..problem }
     })
 }
 
@@ -57,5 +60,5 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     );
     let next = "before a control plane joins, see \"Special cases\" in docs/clusters/etcd-snapshots.md";
     // This is only a notice: the cluster works, and its snapshots have the keys in use.
-    Some(Problem { severity: Severity::Notice, ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
+    Some(Problem { severity: Severity::Notice.into(), ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
 }

@@ -1,5 +1,7 @@
 //! Converts unhealthy cluster conditions into problems: one per root cause, listing its effects.
 
+use std::collections::BTreeMap;
+
 use muster_cluster::Role;
 use muster_cluster::condition::{ClusterCondition as Type, NodeCondition};
 use muster_proto::admin::v1::{
@@ -37,16 +39,17 @@ struct Subject<'a> {
     planes: Vec<&'a Node>,
 }
 
-/// Returns the problems for the unhealthy conditions of all clusters.
-///
 /// Returns the problems for the unhealthy conditions of all clusters. `of_machines` holds the
 /// problems already found on machines. A condition caused by one of those is merged into it instead
 /// of being returned, which may raise that problem's severity.
 pub(super) fn problems(known: &FleetView<'_>, of_machines: &mut [Problem]) -> Vec<Problem> {
     let mut problems = Vec::new();
+    let mut by_cluster: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
+    for node in &known.nodes {
+        by_cluster.entry(node.cluster.as_str()).or_default().push(node);
+    }
     for cluster in &known.clusters {
-        let name = cluster_name(cluster);
-        let nodes: Vec<&Node> = known.nodes.iter().copied().filter(|node| node.cluster == name).collect();
+        let nodes = by_cluster.remove(cluster_name(cluster).as_str()).unwrap_or_default();
         let is_plane = |node: &&Node| {
             node.role == Role::ControlPlane.word() && (!node.conditions.is_empty() || is_joining(known, node))
         };
@@ -67,10 +70,13 @@ impl Subject<'_> {
             let severity = self.severity((kind, condition));
             if let Some(machine) = self.causing_machine((kind, condition), of_machines) {
                 effects.insert(0, kind.into());
-                machine.severity = machine.severity.min(severity);
+                machine.severity = machine.severity.min(i32::from(severity));
                 add_effects(machine, &effects);
             } else {
-                let mut problem = Problem { severity, ..advice::describe(self.known, self.cluster, kind, condition) };
+                let mut problem = Problem {
+                    severity: severity.into(),
+                    ..advice::describe(self.known, self.cluster, kind, condition)
+                };
                 add_effects(&mut problem, &effects);
                 problems.push(problem);
             }
@@ -158,7 +164,7 @@ impl Subject<'_> {
             Type::DnsReady if !is_unreachable => {
                 let has_ready_node = self.cluster.control_planes_ready + self.cluster.workers_ready > 0;
                 let is_cause = |it: &&mut Problem| {
-                    it.kind <= Kind::NoNetworkPlugin && self.nodes.iter().any(|node| it.nodes.contains(&node.id))
+                    it.kind() <= Kind::NoNetworkPlugin && self.nodes.iter().any(|node| it.nodes.contains(&node.id))
                 };
                 return all.iter_mut().filter(|_| !has_ready_node).find(is_cause);
             }
@@ -167,7 +173,7 @@ impl Subject<'_> {
             _ => return None,
         };
         let first = causes.first().filter(|_| causes.iter().all(|node| node.disconnected.is_some()))?;
-        all.iter_mut().find(|problem| problem.kind <= Kind::Disconnection && problem.nodes.contains(&first.id))
+        all.iter_mut().find(|problem| problem.kind() <= Kind::Disconnection && problem.nodes.contains(&first.id))
     }
 
     fn severity(&self, (kind, condition): Unhealthy<'_>) -> Severity {
@@ -217,7 +223,7 @@ impl Subject<'_> {
     fn is_restarting(&self, node: &Node) -> bool {
         let mut renewals = self.cluster.control_plane_certificates.iter();
         renewals.any(|plane| plane.node == node.id && plane.renewal() == Renewal::Running)
-            || maintenance::verdict::is_rebooting(self.known, node)
+            || maintenance::is_rebooting(self.known, node)
             || (node.connected && show::step(node) == Step::Working)
             || is_joining(self.known, node)
     }
@@ -230,7 +236,11 @@ impl Subject<'_> {
         let reason = format!("the agent reports that this control plane of {} does not work", node.cluster);
         let problem = Problem::new(Kind::ControlPlaneDown, &node.name, &what, &reason, advice::INSPECT_PODS);
         let severity = if self.is_restarting(node) { Severity::Notice } else { Severity::Broken };
-        (condition.status() == Status::False).then(|| Problem { severity, nodes: vec![node.id.clone()], ..problem })
+        (condition.status() == Status::False).then(|| Problem {
+            severity: severity.into(),
+            nodes: vec![node.id.clone()],
+            ..problem
+        })
     }
 }
 

@@ -41,7 +41,7 @@ impl Disconnected<'_> {
 /// Returns the problems for the disconnected machines of one pool.
 pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
     let missed = pool.iter().filter_map(|node| {
-        let disconnected = node.disconnected.as_ref().filter(|_| !maintenance::verdict::is_rebooting(known, node))?;
+        let disconnected = node.disconnected.as_ref().filter(|_| !maintenance::is_rebooting(known, node))?;
         Some(Disconnected { node, how: disconnected.how(), seconds: known.since(disconnected.since.as_ref()) })
     });
     let mut missed: Vec<Disconnected<'_>> = missed.collect();
@@ -59,7 +59,7 @@ pub(super) fn of_pool(known: &FleetView<'_>, pool: &[&Node]) -> Vec<Problem> {
             [latest, .., earliest] if all.len() > apart_max => vec![pool_problem(known, &all, (latest, earliest))],
             few => few.iter().map(|one| machine_problem(known, one)).collect(),
         };
-        problems.extend(found.into_iter().map(|problem| Problem { severity, ..problem }));
+        problems.extend(found.into_iter().map(|problem| Problem { severity: severity.into(), ..problem }));
     }
     problems
 }
@@ -146,7 +146,7 @@ fn pool_problem(
 }
 
 /// Returns why a machine is disconnected, or `None` if it is not.
-pub(crate) fn reason(node: &Node) -> Option<&'static str> {
+pub fn reason(node: &Node) -> Option<&'static str> {
     let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.reconnect_deadline.is_some());
     node.disconnected.as_ref().map(|disconnected| {
         if reboots { "Muster requested a reboot" } else { describe_disconnect(disconnected.how()).1 }

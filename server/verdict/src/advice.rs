@@ -6,7 +6,7 @@ use muster_cluster::condition::ClusterCondition as Type;
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 
 use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_list};
-use crate::maintenance::verdict::data_pause;
+use crate::maintenance::data_pause;
 use crate::show::{self, cluster_name};
 
 /// The hint for diagnosing a failing static Pod.
@@ -31,7 +31,7 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
         _ => Kind::ClusterUnhealthy,
     };
     let problem = Problem::new(problem_kind, &name, &what, &reason, &fix(known, cluster, kind, condition));
-    Problem { condition: Some(kind.into()), ..problem }
+    Problem { condition: Some(<&str>::from(kind).to_owned()), ..problem }
 }
 
 fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> String {

@@ -10,7 +10,7 @@ fn upgrade_needs_attention_when_it_has_stopped_or_has_stalled_for_30_minutes() {
         let (rollout, moved) = (Some(Rollout::default()), ago(moved_s));
         let maintenance = Some(ClusterMaintenance { rollout, moved, stopped: stopped.into(), ..Default::default() });
         let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
-        Verdict::evaluate(&FleetView {
+        crate::evaluate(&FleetView {
             clusters: vec![&cluster],
             status: Some(&mk_status()),
             now: noon(),
@@ -32,7 +32,7 @@ fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
         let mut spec = muster_cluster::ClusterSpec::default();
         spec.kubernetes.version = runs.into();
         let cluster = Cluster { id: "prod".into(), maintenance, spec: Some((&spec).into()), ..Cluster::default() };
-        Verdict::evaluate(&FleetView {
+        crate::evaluate(&FleetView {
             clusters: vec![&cluster],
             status: Some(&mk_status()),
             now: noon(),
@@ -81,12 +81,11 @@ fn stopped_rollout_names_all_failed_nodes() {
     let rollout = Some(Rollout { generation: 2, ..Rollout::default() });
     let maintenance = Some(ClusterMaintenance { rollout, stopped: "w0 failed".into(), ..Default::default() });
     let cluster = Cluster { id: "prod".into(), maintenance, ..Cluster::default() };
-    let verdict = Verdict::evaluate(&FleetView {
+    let verdict = crate::evaluate(&FleetView {
         nodes: pool.iter().collect(),
         clusters: vec![&cluster],
         status: Some(&mk_status()),
         now: noon(),
-        ..FleetView::default()
     });
     assert_eq!(verdict.sentence, "1 problem: the rollout of prod has stopped.");
     let Problem { reason, next, .. } = &verdict.problems[0];

@@ -27,14 +27,14 @@ pub(super) fn problems(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Problem>
             _ if show::is_rolling_out(condition) => return None,
             // The maintenance verdict reports these with their cause.
             "RolloutStopped" if is_stopped => return None,
-            "RolloutCancelled" if maintenance::verdict::cancelled_among_control_planes(cluster).is_some() => {
+            "RolloutCancelled" if maintenance::cancelled_among_control_planes(cluster).is_some() => {
                 return None;
             }
             "NotReported" if is_recent(known, cluster, condition) => return None,
             "NodesOutdated" if is_recent(known, cluster, condition) => Severity::Notice,
             _ => Severity::Broken,
         };
-        Some(Problem { severity, ..advice::describe(known, cluster, kind, condition) })
+        Some(Problem { severity: severity.into(), ..advice::describe(known, cluster, kind, condition) })
     };
     show::unhealthy(cluster).filter(|(kind, _)| covers(*kind)).filter_map(problem).collect()
 }
