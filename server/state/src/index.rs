@@ -64,7 +64,7 @@ impl State {
     }
 
     /// Returns the machines that await approval.
-    pub(crate) fn pending_machines(&self) -> impl Iterator<Item = &Node> {
+    pub fn pending_machines(&self) -> impl Iterator<Item = &Node> {
         self.index.pending.iter().filter_map(|id| self.nodes.get(id))
     }
 
