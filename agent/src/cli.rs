@@ -127,6 +127,12 @@ enum Command {
         #[arg(value_enum)]
         hook: VirtualIpHook,
     },
+    /// Run many simulated machines in one process, for benchmarks
+    ///
+    /// Each line of standard input starts a machine, and holds its options for `run --simulate`,
+    /// separated by spaces. Exits when the input ends or an agent stops.
+    #[command(hide = true)]
+    Simulate,
     /// Print a shell completion script
     Completion {
         /// Shell to generate the script for
@@ -269,6 +275,7 @@ async fn dispatch(command: Command) -> ExitCode {
         Command::Configured { place: dirs } => commands::configured(&dirs),
         Command::Reset { place: dirs, yes, force } => commands::reset(&dirs, yes, force).await,
         Command::VirtualIp { hook } => Box::pin(commands::virtual_ip(hook)).await,
+        Command::Simulate => Box::pin(commands::simulate()).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "muster-agent", &mut script);

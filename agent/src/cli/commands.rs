@@ -4,15 +4,18 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use clap::Parser as _;
 use muster_cluster::JobArgument;
 use muster_cluster::facts::Row;
 use sd_notify::NotifyState;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, SettingsSources, settings};
-use super::{DirectoryArgs, OutputFormat, RunArgs, exit_with_error, exit_with_message};
+use super::{Cli, Command, DirectoryArgs, OutputFormat, RunArgs, exit_with_error, exit_with_message};
 use crate::executor::Executor;
 use crate::executor::simulator::{Options, Simulator};
 use crate::facts::{self, Sources};
@@ -59,6 +62,27 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
         }
         Ok(Outcome::Stopped) => exit_with_message(0, "stopped; start the agent again to resume"),
         Err(error) => exit_with_error(&error),
+    }
+}
+
+pub(super) async fn simulate() -> ExitCode {
+    let mut lines = BufReader::new(tokio::io::stdin()).lines();
+    let mut agents = JoinSet::<Result<Outcome, Error>>::new();
+    loop {
+        let line = tokio::select! {
+            line = lines.next_line() => line,
+            Some(end) = agents.join_next() => return exit_with_message(1, &format!("an agent stopped: {end:?}")),
+        };
+        let Ok(Some(line)) = line else { return ExitCode::from(u8::from(line.is_err())) };
+        let words = ["muster-agent", "run", "--simulate"].into_iter().chain(line.split_whitespace());
+        let Ok(Command::Run(args)) = Cli::try_parse_from(words).map(|cli| cli.command) else {
+            return exit_with_message(2, "each line must hold valid options of `muster-agent run`");
+        };
+        let settings = match load_settings(&args) {
+            Ok(settings) => Settings { exclusive: false, ..settings },
+            Err(code) => return code,
+        };
+        agents.spawn(session::run(settings, executor(&args, CancellationToken::new()), CancellationToken::new()));
     }
 }
 
