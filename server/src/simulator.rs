@@ -16,6 +16,7 @@ use std::{
 
 use axum::body::Body;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use futures_util::StreamExt as _;
 use http::{Method, Request, Response};
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use muster_cluster::maintenance::drain::CORDONED_BY;
@@ -32,6 +33,7 @@ use crate::kubernetes::{error::LinkError, http_calls::text, is_cluster_or_node_c
 use crate::{
     clusters::manifests,
     context::{ClusterSimulator, Server, SimulatedApi},
+    telemetry::metrics::simulator_cpu,
 };
 use muster_kubeadm::controller_rbac;
 
@@ -46,12 +48,18 @@ pub struct Clusters;
 impl ClusterSimulator for Clusters {
     fn api(&self, server: &Server, cluster: &ClusterId, is_anonymous: bool) -> SimulatedApi {
         let simulator = Simulator::new(server, cluster, is_anonymous);
-        Arc::new(move |node_name, request| Ok(simulator.serve(node_name, request)?))
+        Arc::new(move |node_name, request| Ok(simulator_cpu(|| simulator.serve(node_name, request))?))
     }
 
     fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport {
-        etcd_report(state, cluster)
+        simulator_cpu(|| etcd_report(state, cluster))
     }
+}
+
+/// Counts the CPU time that it takes to produce a streamed `body` as the simulator's.
+fn metered(body: Body) -> Body {
+    let mut data = body.into_data_stream();
+    Body::from_stream(futures_util::stream::poll_fn(move |context| simulator_cpu(|| data.poll_next_unpin(context))))
 }
 
 fn planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> {
@@ -129,7 +137,11 @@ impl Simulator {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         if query.contains("watch=true") {
             let pending_body = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
-            return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { pending_body() }));
+            return Ok(Response::new(if path == "/api/v1/nodes" {
+                metered(self.watch_nodes())
+            } else {
+                pending_body()
+            }));
         }
         // `clock_ms` reads the state, so it must not be called inside another read.
         let now_ms = self.0.server.store.clock_ms();

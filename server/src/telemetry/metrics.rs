@@ -12,6 +12,7 @@ use std::time::Duration;
 use metrics::{Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 use muster_state::record::Role;
+use rustix::time::{ClockId, clock_gettime};
 use strum::{IntoStaticStr, VariantArray};
 
 mod peers;
@@ -117,6 +118,9 @@ pub const PEER_ROUND_TRIP: &str = "muster_peer_round_trip_seconds";
 pub const PEER_FAILURES: &str = "muster_peer_failures_total";
 /// Bytes sent in requests to other servers and received in their responses.
 pub const PEER_BYTES: &str = "muster_peer_bytes_total";
+/// CPU time spent simulating the API servers and etcd of simulated clusters. It is a gauge,
+/// because the recorder's counters are integers.
+pub const SIMULATOR_CPU: &str = "muster_simulator_cpu_seconds";
 /// Number of gRPC calls started.
 pub const GRPC_STARTED: &str = "grpc_server_started_total";
 /// Number of gRPC calls completed, by status code.
@@ -181,6 +185,7 @@ pub fn describe() {
         (RAFT_QUORUM_ACK_AGE, Unit::Seconds, "Time since a quorum last acknowledged the leader; leader only."),
         (RAFT_PEER_LAG, Unit::Count, "Log entries by which a peer lags; leader only."),
         (STORAGE_SIZE, Unit::Bytes, "Total size of the Raft log entries."),
+        (SIMULATOR_CPU, Unit::Seconds, "CPU time spent simulating the API servers and etcd of simulated clusters."),
         (AGENTS_CONNECTED, Unit::Count, "Agents connected to this server."),
         (NODES, Unit::Count, "Machines by role and phase."),
         (NODE_PHASE_AGE, Unit::Seconds, "Longest time any machine has spent in its current phase."),
@@ -358,6 +363,15 @@ pub enum AuthenticationFailure {
 /// Records the expiry time (Unix milliseconds) of the web certificate configured in `section`.
 pub fn web_certificate_expiry(section: &'static str, not_after_ms: u64) {
     gauge!(CERTIFICATE_EXPIRY, "name" => section).set(gauge_value(not_after_ms / 1000));
+}
+
+/// Runs `work`, and adds its CPU time to [`SIMULATOR_CPU`].
+pub fn simulator_cpu<T>(work: impl FnOnce() -> T) -> T {
+    let now = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
+    let start = now();
+    let result = work();
+    gauge!(SIMULATOR_CPU).increment(now().saturating_sub(start).as_secs_f64());
+    result
 }
 
 /// Records an authentication failure.

@@ -58,7 +58,7 @@ const COMPONENTS: &[(&str, &str)] = &[
     // `kube`. `peers` and `sessions`: claims an agent's tunnel from the server that holds it.
     ("kubernetes", "clock kubeadm store features peers pki sessions"),
     // Only `app` refers to it, and passes it to the others as a trait object.
-    ("simulator", "features kubeadm kubernetes"),
+    ("simulator", "features kubeadm kubernetes telemetry"),
     // The logic of all features, and the `context` that they share.
     ("features", "audit backup clock destination history kubeadm store peers pki releases seal sessions sign_in"),
     // Infrastructure.

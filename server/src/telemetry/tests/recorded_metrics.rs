@@ -58,6 +58,14 @@ fn mk_state(nodes: Vec<Node>) -> State {
 }
 
 #[test]
+fn simulator_cpu_time_excludes_waiting() {
+    let text = recorded(|| metrics::simulator_cpu(|| std::thread::sleep(Duration::from_millis(200))));
+    let value = text.lines().find_map(|line| line.strip_prefix("muster_simulator_cpu_seconds "));
+    let seconds: f64 = value.unwrap().parse().unwrap();
+    assert!(seconds > 0.0 && seconds < 0.1, "{text}");
+}
+
+#[test]
 fn node_gauge_reports_the_number_of_nodes_in_each_role_and_phase() {
     let text = recorded(|| {
         let mut sampler = FleetSampler::default();
