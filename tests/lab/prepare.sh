@@ -1,5 +1,5 @@
 #!/bin/bash
-# prepare.sh [--mirror] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
+# prepare.sh [--mirror|--compressed] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
 # prepare.sh --tool NAME…: downloads programs that only some tests need.
 #
 #   debian/           Debian with systemd and containerd
@@ -15,6 +15,8 @@
 #   plain/            a machine image without Kubernetes, a container runtime, iptables or curl
 #   runtime/          containerd in two versions, runc and CNI plugins, in the layout of their GitHub releases
 #   VERSION/mirror/   those, crictl and the Kubernetes binaries, in the layout of github.com and dl.k8s.io
+#
+# --compressed also adds VERSION/compressed/, the storage of a registry whose image layers are compressed with gzip.
 #
 # The tools are:
 #
@@ -198,16 +200,23 @@ build_images_with_provided_etcd() {
   unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images"
 }
 
-push_images() {
+build_compressed() {
+  local storage=$PWD
+  cd "$LAB/$VERSION/images"
+  LAB=$LAB unshare --net --pid --fork --kill-child bash -euc "$(declare -f push_images); push_images '$storage' --dest-compress-format=gzip"
+}
+
+push_images() { # [STORAGE SKOPEO-OPTION]
   local archive name
   ip link set lo up
-  echo "{ version: 0.1, http: { addr: '127.0.0.1:80' }, storage: { filesystem: { rootdirectory: '$LAB/registry' } } }" |
+  echo "{ version: 0.1, http: { addr: '127.0.0.1:80' }, storage: { filesystem: { rootdirectory: '${1:-$LAB/registry}' } } }" |
     "$LAB/tools/docker-registry" serve /dev/stdin &>/dev/null &
   curl --silent --noproxy '*' --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1/v2/
   for archive in *.tar; do
     name=$(tar -xOf "$archive" manifest.json | jq -r '.[0].RepoTags[0]')
-    # Layers stay uncompressed, which saves CPU time on every pull.
-    NO_PROXY=127.0.0.1 skopeo --insecure-policy copy --quiet --preserve-digests --dest-tls-verify=false "docker-archive:$archive" "docker://127.0.0.1/${name#*/}"
+    # By default, layers stay uncompressed, which saves CPU time on every pull.
+    NO_PROXY=127.0.0.1 skopeo --insecure-policy copy --quiet "${2:---preserve-digests}" --dest-tls-verify=false \
+      "docker-archive:$archive" "docker://127.0.0.1/${name#*/}"
   done
 }
 
@@ -249,9 +258,10 @@ build_plain() {
   : >etc/apt/sources.list
 }
 
-MIRROR='' TOOL=''
+MIRROR='' COMPRESSED='' TOOL=''
 case ${1:-} in
 --mirror) MIRROR=yes; shift ;;
+--compressed) MIRROR=yes COMPRESSED=yes; shift ;;
 --tool) TOOL=yes; shift ;;
 esac
 [ $# -gt 0 ] || usage
@@ -287,4 +297,5 @@ for VERSION in "${@#v}"; do
   stage plain build_plain "$(built debian tls)" "$(digest root)" "$(declare -f build_root)"
   stage runtime build_runtime "$(built debian)" "$NEXT_RELEASE" "$(digest mirror.sh)"
   stage "$VERSION/mirror" build_mirror "$(built runtime "$VERSION/bin")" "$(digest crictl)"
+  [ -z "$COMPRESSED" ] || stage "$VERSION/compressed" build_compressed "$(built "$VERSION/images")"
 done

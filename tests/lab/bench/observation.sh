@@ -12,11 +12,13 @@
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) TOP=$(cd "$HERE/../../.." && pwd)
 BIN=$(realpath "${BIN:-$TOP/target/debug}") NODES=${NODES:-5000} CLUSTERS=${CLUSTERS:-100}
-export K8S_LAB=${K8S_LAB:-$TOP/target/lab/1.34.3} no_proxy='*'
+export K8S_LAB=${K8S_LAB:-$TOP/target/lab/1.34.3}
 SMALL_NODES=10 BASELINE_SECONDS=10 IDLE_SECONDS=20 TARGET_KIB=10
-NETWORK=127.55.0 API_PORT=21000 FIRST_FAKE_PORT=21100
+API_PORT=21000 FIRST_FAKE_PORT=21100
 # shellcheck source=tests/common.sh
 . "$TOP/tests/common.sh"
+# shellcheck source=tests/lab/bench/loopback-fleet.sh
+. "$HERE/loopback-fleet.sh"
 SECTIONS=(large many) RETRY_INTERVAL=0.3
 [ $# -gt 0 ] || set -- "${SECTIONS[@]}"
 for scenario; do is_among "$scenario" "${SECTIONS[@]}" || usage; done
@@ -24,10 +26,6 @@ for scenario; do is_among "$scenario" "${SECTIONS[@]}" || usage; done
 elapsed() { awk -v start="$1" -v end="$EPOCHREALTIME" 'BEGIN { printf "%.1f", end - start }'; } # START
 report() { printf '  %-40s %s\n' "$1" "$2"; }
 
-# The processes of the current scenario, by a name that is also that of their log in $RUN.
-declare -A PID=()
-start() { "${@:2}" </dev/null >"$RUN/$1.log" 2>&1 & PID[$1]=$!; } # NAME COMMAND…
-stop() { kill -KILL "${PID[$1]}" || true; wait "${PID[$1]}" || true; unset "PID[$1]"; } 2>/dev/null
 stop_all() {
   local name
   for name in "${!PID[@]}"; do stop "$name"; done
@@ -41,52 +39,13 @@ cleanup() {
 
 # --- Muster
 
-# Runs a command with the context of the server $CALLED.
-muster() { MUSTER_CONFIG=$RUN/s$CALLED/context.toml "$BIN/muster" "$@"; }
-serve() { start "s$1" env MUSTER_CONFIG="$RUN/s$1/context.toml" "$BIN/muster" serve --config "$RUN/s$1/server.toml"; } # ID
-leader() { muster server list -o json | jq -er '.items[] | select(.state == "Leader") | .id'; }
-start_fleet() {
-  local id pin
-  for id in 1 2 3; do
-    mkdir "$RUN/s$id"
-    cat >"$RUN/s$id/server.toml" <<END
-[server]
-data_dir = "$RUN/s$id/data"
-listen = "$NETWORK.$id"
-advertise = "$NETWORK.$id"
-promote_after = "1s"
-[seal]
-kind = "file"
-path = "$RUN/s$id/seal.key"
-END
-  done
-  CALLED=1
-  serve 1
-  retry 60 muster status
-  pin=$(muster status -o json | jq -r .rootPin)
-  for id in 2 3; do
-    muster -q server token create >"$RUN/token"
-    start "join-$id" env MUSTER_CONFIG="$RUN/s$id/context.toml" "$BIN/muster" server join "https://$NETWORK.1:9443" --ca "$pin" \
-      --token-file "$RUN/token" --config "$RUN/s$id/server.toml"
-    retry 60 grep 'server approve' "$RUN/join-$id.log"
-    muster -q server approve "$id" --yes --fingerprint "$(grep -om1 'sha256:[0-9a-f]*' "$RUN/join-$id.log")" >/dev/null
-    wait "${PID[join-$id]}"
-    unset "PID[join-$id]"
-    serve "$id"
-  done
-  for id in 2 3; do retry 60 muster server promote "$id"; done
-  retry 60 has_three_voters
-}
-
-memory_kib() { awk -v field="$2:" '$1 == field { print $2 }' "/proc/$1/status"; } # PID FIELD
 memory() { echo "$(($(memory_kib "$1" VmRSS) / 1024)) MiB, of which $(($(memory_kib "$1" RssAnon) / 1024)) MiB anonymous"; } # PID
-cpu_ticks() { awk '{ print $14 + $15 }' "/proc/$1/stat"; } # PID
 cpu_use() { # PID SECONDS
   local before; before=$(cpu_ticks "$1")
   sleep "$2"
   awk -v ticks=$(($(cpu_ticks "$1") - before)) -v hz="$(getconf CLK_TCK)" -v seconds="$2" 'BEGIN { printf "%.1f %% of a core", 100 * ticks / hz / seconds }'
 }
-log_index() { curl -sf "http://$NETWORK.$1:9080/metrics" | awk '$1 == "muster_raft_last_log_index" { print $2 }'; } # ID
+log_index() { metric "$1" muster_raft_last_log_index; } # ID
 
 # Succeeds if the condition NodesReady of all clusters passes a jq filter.
 all_clusters_have() { # FILTER
@@ -103,7 +62,7 @@ wait_for_clusters() { retry 180 all_clusters_have "$1" || { print_unhealthy >&2;
 # Imports $RUN/*.conf into a new fleet, and prints the measurements. Sets BYTES_PER_NODE.
 measure() { # NODES
   local id pid before file start index
-  start_fleet
+  start_fleet 3
   id=$(leader) pid=${PID[s$id]}
   report "CPU without clusters" "$(cpu_use "$pid" "$BASELINE_SECONDS")"
   report "RSS without clusters" "$(memory "$pid")"
