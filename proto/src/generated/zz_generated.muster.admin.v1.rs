@@ -140,7 +140,7 @@ pub struct ListOperationsRequest {
     /// The cluster's name, ID or unique ID prefix. Empty means all clusters.
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -1225,7 +1225,7 @@ pub struct ListClustersRequest {
     /// The cluster's name, ID or unique ID prefix. Empty means all clusters.
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -3802,7 +3802,7 @@ pub struct ListNodesRequest {
     /// nodes.
     #[prost(string, tag = "10")]
     pub suggest_name_for: ::prost::alloc::string::String,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -5769,7 +5769,7 @@ pub mod token {
 pub struct ListTokensRequest {
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -6605,11 +6605,20 @@ pub mod token_service_server {
 pub struct ListLocksRequest {
     #[prost(string, tag = "1")]
     pub cluster: ::prost::alloc::string::String,
+    /// The maximum number of items to return. The default and the limit are 1,000.
+    #[prost(uint32, tag = "100")]
+    pub page_size: u32,
+    /// The next_page_token of the previous response. The other fields must be unchanged.
+    #[prost(string, tag = "101")]
+    pub page_token: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LockList {
     #[prost(message, repeated, tag = "1")]
     pub items: ::prost::alloc::vec::Vec<ClusterLock>,
+    /// The page_token of the next page, which may be empty. Empty if this is the last page.
+    #[prost(string, tag = "100")]
+    pub next_page_token: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterLock {
@@ -6692,7 +6701,7 @@ pub struct ListJobsRequest {
     /// Limits the list to one node, and includes the steps of its join.
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -6701,7 +6710,7 @@ pub struct ListJobsRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct JobList {
-    /// The jobs, oldest first. Without a page_size, only the newest 1,000.
+    /// The jobs, oldest first.
     #[prost(message, repeated, tag = "1")]
     pub items: ::prost::alloc::vec::Vec<Job>,
     /// The page_token of the next page, which may be empty. Empty if this is the last page.
@@ -8458,7 +8467,7 @@ pub struct ListUsersRequest {
     /// The name of the user whose grants should be included.
     #[prost(string, tag = "1")]
     pub grants_of: ::prost::alloc::string::String,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -9218,7 +9227,7 @@ pub struct Put {
     /// The resource ID, unique within its kind.
     #[prost(string, tag = "2")]
     pub id: ::prost::alloc::string::String,
-    #[prost(oneof = "put::Item", tags = "3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "put::Item", tags = "3, 4, 5, 6, 7, 8, 9, 10")]
     pub item: ::core::option::Option<put::Item>,
 }
 /// Nested message and enum types in `Put`.
@@ -9239,6 +9248,8 @@ pub mod put {
         User(super::User),
         #[prost(message, tag = "9")]
         Status(super::Status),
+        #[prost(message, tag = "10")]
+        Verdict(super::Verdict),
     }
 }
 /// A resource was deleted or no longer matches the request. After resuming, it may be a resource
@@ -9270,6 +9281,9 @@ pub struct GetStatusRequest {
     /// The name of the cluster whose nodes are counted. Empty means all clusters.
     #[prost(string, tag = "2")]
     pub cluster: ::prost::alloc::string::String,
+    /// Also compute Status.verdict. It covers all of the caller's clusters, regardless of `cluster`.
+    #[prost(bool, tag = "3")]
+    pub verdict: bool,
 }
 /// A summary of the fleet.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -9344,6 +9358,282 @@ pub struct Status {
     /// those clusters, and omits the servers and backups.
     #[prost(string, repeated, tag = "41")]
     pub user_clusters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Present only if the request asked for it.
+    #[prost(message, optional, tag = "42")]
+    pub verdict: ::core::option::Option<Verdict>,
+}
+/// The health of the fleet, or of the clusters that the caller is limited to.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Verdict {
+    /// A one-line summary. For a healthy fleet, it counts the machines and servers. Otherwise, it counts
+    /// the problems and describes the most severe one.
+    #[prost(string, tag = "1")]
+    pub sentence: ::prost::alloc::string::String,
+    /// The problems, ordered by severity and then by kind.
+    #[prost(message, repeated, tag = "2")]
+    pub problems: ::prost::alloc::vec::Vec<Problem>,
+    /// The sorted IDs of the machines that await approval, or have a problem other than being
+    /// disconnected.
+    #[prost(string, repeated, tag = "3")]
+    pub nodes_needing_attention: ::prost::alloc::vec::Vec<
+        ::prost::alloc::string::String,
+    >,
+}
+/// A problem with its cause and fix. The text may come from machines, so escape it for display.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Problem {
+    #[prost(enumeration = "problem::Kind", tag = "1")]
+    pub kind: i32,
+    #[prost(enumeration = "problem::Severity", tag = "2")]
+    pub severity: i32,
+    /// The type of the cluster condition that this problem reports, if any.
+    #[prost(string, optional, tag = "3")]
+    pub condition: ::core::option::Option<::prost::alloc::string::String>,
+    /// The affected resource: a machine's name, `server 2`, a pool, a cluster, or `the fleet`.
+    #[prost(string, tag = "4")]
+    pub subject: ::prost::alloc::string::String,
+    /// A short description that names the affected resource.
+    #[prost(string, tag = "5")]
+    pub what: ::prost::alloc::string::String,
+    /// The cause, as far as it is known.
+    #[prost(string, tag = "6")]
+    pub reason: ::prost::alloc::string::String,
+    /// The suggested fix: which command to run, and where.
+    #[prost(string, tag = "7")]
+    pub next: ::prost::alloc::string::String,
+    /// The IDs of the affected machines. Empty for server and cluster problems.
+    #[prost(string, repeated, tag = "8")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Nested message and enum types in `Problem`.
+pub mod problem {
+    /// Causes have lower numbers than their effects. The gaps leave room for new kinds.
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Kind {
+        Unspecified = 0,
+        /// No server is reachable.
+        NoServer = 10,
+        /// The servers reject this user.
+        Refused = 20,
+        /// The voters have no quorum.
+        NoQuorum = 30,
+        /// No leader could be reached, although a quorum of voters responded moments ago.
+        NoLeader = 40,
+        /// A server does not respond to the leader.
+        ServerDown = 50,
+        /// The Muster servers' data was rolled back to an earlier state.
+        DataRolledBack = 60,
+        /// Muster has paused a cluster because Muster's own records or clock may be wrong.
+        SafetyPause = 70,
+        /// A condition of a cluster is False or Unknown.
+        ClusterUnhealthy = 80,
+        /// A static Pod on a control plane node is stopped or not ready. The cluster's conditions do
+        /// not show the failure yet.
+        ControlPlaneDown = 90,
+        /// A cluster's manifests could not be applied.
+        ManifestsFailed = 100,
+        /// Several machines of one pool are disconnected.
+        PoolDisconnected = 110,
+        /// A machine stopped responding, probably because it lost power or network.
+        Silent = 120,
+        /// A machine's agent closed its connection unexpectedly, because it was killed or crashed.
+        AgentCrashed = 130,
+        /// A machine's agent was stopped cleanly, for example during a shutdown.
+        AgentStopped = 140,
+        /// Muster has rebooted a machine. It is not Ready again yet, but the reboot has not timed out.
+        Rebooting = 150,
+        /// A machine is disconnected, and no server observed the cause.
+        Disconnection = 160,
+        /// The Node of a joined machine was deleted.
+        NodeMissing = 170,
+        /// A machine's agent is running, but its kubelet is not.
+        KubeletDown = 180,
+        /// A joined machine is no longer Ready.
+        NotReady = 190,
+        /// A machine has joined, but no network plugin runs on it.
+        NoNetworkPlugin = 200,
+        /// A machine is quarantined until it is unlocked. Either a user locked it, or its identity was
+        /// used with two different keys.
+        Locked = 210,
+        /// A machine's join has failed.
+        Failed = 220,
+        /// The installation of an operating system or of the node software fails or is blocked.
+        InstallFailing = 230,
+        /// A preflight failure, such as a missing kubeadm, blocks a machine's join.
+        PreflightFailing = 240,
+        /// A machine has been in one phase of its join for too long.
+        Stuck = 250,
+        /// A rollout or reboot has stopped and needs manual intervention.
+        MaintenanceStopped = 260,
+        /// A node or a `ConfigMap` differs from the cluster file, because it was edited directly or has
+        /// not been updated.
+        ConfigurationMismatch = 270,
+        /// A rollout, reboot or drain is paused or has made no progress for a long time.
+        MaintenanceWaiting = 280,
+        /// No scheduled backup has succeeded for 3 intervals.
+        BackupOld = 290,
+        /// The last scheduled backup had an error, but an earlier one is still recent.
+        BackupFailed = 300,
+        /// A voter has no backup destination, or other backup settings than another voter.
+        BackupSettingsMismatch = 310,
+        /// A cluster has had no etcd snapshot for hours.
+        SnapshotOld = 320,
+        /// A cluster's PKI keys differed from Muster's copies at the time of its latest etcd snapshot.
+        StalePki = 330,
+        /// A machine or server is waiting for approval.
+        Approval = 340,
+        /// A machine already runs a Node of its cluster and is waiting for adoption.
+        Adoption = 350,
+        /// Diskless workers are rejoining automatically.
+        Rejoining = 360,
+        /// A cluster's certificates are still valid but will need attention.
+        CertificatesExpiring = 370,
+    }
+    impl Kind {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "Unspecified",
+                Self::NoServer => "NoServer",
+                Self::Refused => "Refused",
+                Self::NoQuorum => "NoQuorum",
+                Self::NoLeader => "NoLeader",
+                Self::ServerDown => "ServerDown",
+                Self::DataRolledBack => "DataRolledBack",
+                Self::SafetyPause => "SafetyPause",
+                Self::ClusterUnhealthy => "ClusterUnhealthy",
+                Self::ControlPlaneDown => "ControlPlaneDown",
+                Self::ManifestsFailed => "ManifestsFailed",
+                Self::PoolDisconnected => "PoolDisconnected",
+                Self::Silent => "Silent",
+                Self::AgentCrashed => "AgentCrashed",
+                Self::AgentStopped => "AgentStopped",
+                Self::Rebooting => "Rebooting",
+                Self::Disconnection => "Disconnection",
+                Self::NodeMissing => "NodeMissing",
+                Self::KubeletDown => "KubeletDown",
+                Self::NotReady => "NotReady",
+                Self::NoNetworkPlugin => "NoNetworkPlugin",
+                Self::Locked => "Locked",
+                Self::Failed => "Failed",
+                Self::InstallFailing => "InstallFailing",
+                Self::PreflightFailing => "PreflightFailing",
+                Self::Stuck => "Stuck",
+                Self::MaintenanceStopped => "MaintenanceStopped",
+                Self::ConfigurationMismatch => "ConfigurationMismatch",
+                Self::MaintenanceWaiting => "MaintenanceWaiting",
+                Self::BackupOld => "BackupOld",
+                Self::BackupFailed => "BackupFailed",
+                Self::BackupSettingsMismatch => "BackupSettingsMismatch",
+                Self::SnapshotOld => "SnapshotOld",
+                Self::StalePki => "StalePki",
+                Self::Approval => "Approval",
+                Self::Adoption => "Adoption",
+                Self::Rejoining => "Rejoining",
+                Self::CertificatesExpiring => "CertificatesExpiring",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unspecified" => Some(Self::Unspecified),
+                "NoServer" => Some(Self::NoServer),
+                "Refused" => Some(Self::Refused),
+                "NoQuorum" => Some(Self::NoQuorum),
+                "NoLeader" => Some(Self::NoLeader),
+                "ServerDown" => Some(Self::ServerDown),
+                "DataRolledBack" => Some(Self::DataRolledBack),
+                "SafetyPause" => Some(Self::SafetyPause),
+                "ClusterUnhealthy" => Some(Self::ClusterUnhealthy),
+                "ControlPlaneDown" => Some(Self::ControlPlaneDown),
+                "ManifestsFailed" => Some(Self::ManifestsFailed),
+                "PoolDisconnected" => Some(Self::PoolDisconnected),
+                "Silent" => Some(Self::Silent),
+                "AgentCrashed" => Some(Self::AgentCrashed),
+                "AgentStopped" => Some(Self::AgentStopped),
+                "Rebooting" => Some(Self::Rebooting),
+                "Disconnection" => Some(Self::Disconnection),
+                "NodeMissing" => Some(Self::NodeMissing),
+                "KubeletDown" => Some(Self::KubeletDown),
+                "NotReady" => Some(Self::NotReady),
+                "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
+                "Locked" => Some(Self::Locked),
+                "Failed" => Some(Self::Failed),
+                "InstallFailing" => Some(Self::InstallFailing),
+                "PreflightFailing" => Some(Self::PreflightFailing),
+                "Stuck" => Some(Self::Stuck),
+                "MaintenanceStopped" => Some(Self::MaintenanceStopped),
+                "ConfigurationMismatch" => Some(Self::ConfigurationMismatch),
+                "MaintenanceWaiting" => Some(Self::MaintenanceWaiting),
+                "BackupOld" => Some(Self::BackupOld),
+                "BackupFailed" => Some(Self::BackupFailed),
+                "BackupSettingsMismatch" => Some(Self::BackupSettingsMismatch),
+                "SnapshotOld" => Some(Self::SnapshotOld),
+                "StalePki" => Some(Self::StalePki),
+                "Approval" => Some(Self::Approval),
+                "Adoption" => Some(Self::Adoption),
+                "Rejoining" => Some(Self::Rejoining),
+                "CertificatesExpiring" => Some(Self::CertificatesExpiring),
+                _ => None,
+            }
+        }
+    }
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Severity {
+        /// Something is broken and needs intervention.
+        Broken = 0,
+        /// Nothing is broken, but a user must make a decision.
+        Decide = 10,
+        /// No action is needed yet, as for a machine that has only just disconnected.
+        Notice = 20,
+    }
+    impl Severity {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Broken => "broken",
+                Self::Decide => "decide",
+                Self::Notice => "notice",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "broken" => Some(Self::Broken),
+                "decide" => Some(Self::Decide),
+                "notice" => Some(Self::Notice),
+                _ => None,
+            }
+        }
+    }
 }
 /// The state of the backups that the leader writes to a directory or to S3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9432,7 +9722,7 @@ pub struct ListEventsRequest {
     /// Return only events about this server. 0 disables the filter.
     #[prost(uint64, tag = "5")]
     pub server: u64,
-    /// The maximum number of items to return. 0 returns all.
+    /// The maximum number of items to return. The default and the limit are 1,000.
     #[prost(uint32, tag = "100")]
     pub page_size: u32,
     /// The next_page_token of the previous response. The other fields must be unchanged.
@@ -9979,6 +10269,8 @@ pub enum Kind {
     User = 6,
     /// The called server's Status, a singleton with an empty ID.
     Status = 7,
+    /// The Verdict, a singleton with an empty ID. A watch of one cluster omits it.
+    Verdict = 8,
 }
 impl Kind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -9995,6 +10287,7 @@ impl Kind {
             Self::Server => "KIND_SERVER",
             Self::User => "KIND_USER",
             Self::Status => "KIND_STATUS",
+            Self::Verdict => "KIND_VERDICT",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -10008,6 +10301,7 @@ impl Kind {
             "KIND_SERVER" => Some(Self::Server),
             "KIND_USER" => Some(Self::User),
             "KIND_STATUS" => Some(Self::Status),
+            "KIND_VERDICT" => Some(Self::Verdict),
             _ => None,
         }
     }
@@ -11314,6 +11608,12 @@ pub struct ArtifactFile {
     /// The size in bytes.
     #[prost(uint64, tag = "3")]
     pub size: u64,
+    /// The SHA-256 of a bundle's .zst file after decompression. Empty for other files.
+    #[prost(string, tag = "4")]
+    pub uncompressed_sha256: ::prost::alloc::string::String,
+    /// The size of a bundle's .zst file after decompression, in bytes. 0 for other files.
+    #[prost(uint64, tag = "5")]
+    pub uncompressed_size: u64,
 }
 /// Generated client implementations.
 pub mod artifact_service_client {

@@ -1830,6 +1830,12 @@ impl serde::Serialize for ArtifactFile {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ArtifactFile", len)?;
         if true {
             struct_ser.serialize_field("name", &self.name)?;
@@ -1841,6 +1847,14 @@ impl serde::Serialize for ArtifactFile {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("size", ToString::to_string(&self.size).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("uncompressedSha256", &self.uncompressed_sha256)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("uncompressedSize", ToString::to_string(&self.uncompressed_size).as_str())?;
         }
         struct_ser.end()
     }
@@ -1855,6 +1869,10 @@ impl<'de> serde::Deserialize<'de> for ArtifactFile {
             "name",
             "sha256",
             "size",
+            "uncompressed_sha256",
+            "uncompressedSha256",
+            "uncompressed_size",
+            "uncompressedSize",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1862,6 +1880,8 @@ impl<'de> serde::Deserialize<'de> for ArtifactFile {
             Name,
             Sha256,
             Size,
+            UncompressedSha256,
+            UncompressedSize,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1886,6 +1906,8 @@ impl<'de> serde::Deserialize<'de> for ArtifactFile {
                             "name" => Ok(GeneratedField::Name),
                             "sha256" => Ok(GeneratedField::Sha256),
                             "size" => Ok(GeneratedField::Size),
+                            "uncompressedSha256" | "uncompressed_sha256" => Ok(GeneratedField::UncompressedSha256),
+                            "uncompressedSize" | "uncompressed_size" => Ok(GeneratedField::UncompressedSize),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1908,6 +1930,8 @@ impl<'de> serde::Deserialize<'de> for ArtifactFile {
                 let mut name__ = None;
                 let mut sha256__ = None;
                 let mut size__ = None;
+                let mut uncompressed_sha256__ = None;
+                let mut uncompressed_size__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Name => {
@@ -1930,12 +1954,28 @@ impl<'de> serde::Deserialize<'de> for ArtifactFile {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::UncompressedSha256 => {
+                            if uncompressed_sha256__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("uncompressedSha256"));
+                            }
+                            uncompressed_sha256__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::UncompressedSize => {
+                            if uncompressed_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("uncompressedSize"));
+                            }
+                            uncompressed_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(ArtifactFile {
                     name: name__.unwrap_or_default(),
                     sha256: sha256__.unwrap_or_default(),
                     size: size__.unwrap_or_default(),
+                    uncompressed_sha256: uncompressed_sha256__.unwrap_or_default(),
+                    uncompressed_size: uncompressed_size__.unwrap_or_default(),
                 })
             }
         }
@@ -9986,12 +10026,18 @@ impl serde::Serialize for GetStatusRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.GetStatusRequest", len)?;
         if true {
             struct_ser.serialize_field("confirmed", &self.confirmed)?;
         }
         if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("verdict", &self.verdict)?;
         }
         struct_ser.end()
     }
@@ -10005,12 +10051,14 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
         const FIELDS: &[&str] = &[
             "confirmed",
             "cluster",
+            "verdict",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Confirmed,
             Cluster,
+            Verdict,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10034,6 +10082,7 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
                         match value {
                             "confirmed" => Ok(GeneratedField::Confirmed),
                             "cluster" => Ok(GeneratedField::Cluster),
+                            "verdict" => Ok(GeneratedField::Verdict),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10055,6 +10104,7 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
             {
                 let mut confirmed__ = None;
                 let mut cluster__ = None;
+                let mut verdict__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Confirmed => {
@@ -10069,11 +10119,18 @@ impl<'de> serde::Deserialize<'de> for GetStatusRequest {
                             }
                             cluster__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Verdict => {
+                            if verdict__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("verdict"));
+                            }
+                            verdict__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(GetStatusRequest {
                     confirmed: confirmed__.unwrap_or_default(),
                     cluster: cluster__.unwrap_or_default(),
+                    verdict: verdict__.unwrap_or_default(),
                 })
             }
         }
@@ -11298,6 +11355,7 @@ impl serde::Serialize for Kind {
             Self::Server => "KIND_SERVER",
             Self::User => "KIND_USER",
             Self::Status => "KIND_STATUS",
+            Self::Verdict => "KIND_VERDICT",
         };
         serializer.serialize_str(variant)
     }
@@ -11317,6 +11375,7 @@ impl<'de> serde::Deserialize<'de> for Kind {
             "KIND_SERVER",
             "KIND_USER",
             "KIND_STATUS",
+            "KIND_VERDICT",
         ];
 
         struct GeneratedVisitor;
@@ -11365,6 +11424,7 @@ impl<'de> serde::Deserialize<'de> for Kind {
                     "KIND_SERVER" => Ok(Kind::Server),
                     "KIND_USER" => Ok(Kind::User),
                     "KIND_STATUS" => Ok(Kind::Status),
+                    "KIND_VERDICT" => Ok(Kind::Verdict),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -12152,9 +12212,21 @@ impl serde::Serialize for ListLocksRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListLocksRequest", len)?;
         if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
         }
         struct_ser.end()
     }
@@ -12167,11 +12239,17 @@ impl<'de> serde::Deserialize<'de> for ListLocksRequest {
     {
         const FIELDS: &[&str] = &[
             "cluster",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Cluster,
+            PageSize,
+            PageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12194,6 +12272,8 @@ impl<'de> serde::Deserialize<'de> for ListLocksRequest {
                     {
                         match value {
                             "cluster" => Ok(GeneratedField::Cluster),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -12214,6 +12294,8 @@ impl<'de> serde::Deserialize<'de> for ListLocksRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut cluster__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -12222,10 +12304,26 @@ impl<'de> serde::Deserialize<'de> for ListLocksRequest {
                             }
                             cluster__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ListLocksRequest {
                     cluster: cluster__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -13103,9 +13201,15 @@ impl serde::Serialize for LockList {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LockList", len)?;
         if true {
             struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
         }
         struct_ser.end()
     }
@@ -13118,11 +13222,14 @@ impl<'de> serde::Deserialize<'de> for LockList {
     {
         const FIELDS: &[&str] = &[
             "items",
+            "next_page_token",
+            "nextPageToken",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Items,
+            NextPageToken,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -13145,6 +13252,7 @@ impl<'de> serde::Deserialize<'de> for LockList {
                     {
                         match value {
                             "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -13165,6 +13273,7 @@ impl<'de> serde::Deserialize<'de> for LockList {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut items__ = None;
+                let mut next_page_token__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Items => {
@@ -13173,10 +13282,17 @@ impl<'de> serde::Deserialize<'de> for LockList {
                             }
                             items__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(LockList {
                     items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
                 })
             }
         }
@@ -17355,6 +17471,473 @@ impl<'de> serde::Deserialize<'de> for PkiFile {
         deserializer.deserialize_struct("muster.admin.v1.PkiFile", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for Problem {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Problem", len)?;
+        if true {
+            let v = problem::Kind::try_from(self.kind)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.kind)))?;
+            struct_ser.serialize_field("kind", &v)?;
+        }
+        if true {
+            let v = problem::Severity::try_from(self.severity)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.severity)))?;
+            struct_ser.serialize_field("severity", &v)?;
+        }
+        if let Some(v) = self.condition.as_ref() {
+            struct_ser.serialize_field("condition", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("subject", &self.subject)?;
+        }
+        if true {
+            struct_ser.serialize_field("what", &self.what)?;
+        }
+        if true {
+            struct_ser.serialize_field("reason", &self.reason)?;
+        }
+        if true {
+            struct_ser.serialize_field("next", &self.next)?;
+        }
+        if true {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Problem {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "kind",
+            "severity",
+            "condition",
+            "subject",
+            "what",
+            "reason",
+            "next",
+            "nodes",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Kind,
+            Severity,
+            Condition,
+            Subject,
+            What,
+            Reason,
+            Next,
+            Nodes,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "kind" => Ok(GeneratedField::Kind),
+                            "severity" => Ok(GeneratedField::Severity),
+                            "condition" => Ok(GeneratedField::Condition),
+                            "subject" => Ok(GeneratedField::Subject),
+                            "what" => Ok(GeneratedField::What),
+                            "reason" => Ok(GeneratedField::Reason),
+                            "next" => Ok(GeneratedField::Next),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Problem;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Problem")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Problem, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut kind__ = None;
+                let mut severity__ = None;
+                let mut condition__ = None;
+                let mut subject__ = None;
+                let mut what__ = None;
+                let mut reason__ = None;
+                let mut next__ = None;
+                let mut nodes__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Kind => {
+                            if kind__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kind"));
+                            }
+                            kind__ = Some(map_.next_value::<problem::Kind>()? as i32);
+                        }
+                        GeneratedField::Severity => {
+                            if severity__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("severity"));
+                            }
+                            severity__ = Some(map_.next_value::<problem::Severity>()? as i32);
+                        }
+                        GeneratedField::Condition => {
+                            if condition__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("condition"));
+                            }
+                            condition__ = map_.next_value()?;
+                        }
+                        GeneratedField::Subject => {
+                            if subject__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("subject"));
+                            }
+                            subject__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::What => {
+                            if what__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("what"));
+                            }
+                            what__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Reason => {
+                            if reason__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("reason"));
+                            }
+                            reason__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Next => {
+                            if next__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("next"));
+                            }
+                            next__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Problem {
+                    kind: kind__.unwrap_or_default(),
+                    severity: severity__.unwrap_or_default(),
+                    condition: condition__,
+                    subject: subject__.unwrap_or_default(),
+                    what: what__.unwrap_or_default(),
+                    reason: reason__.unwrap_or_default(),
+                    next: next__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Problem", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for problem::Kind {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::NoServer => "NoServer",
+            Self::Refused => "Refused",
+            Self::NoQuorum => "NoQuorum",
+            Self::NoLeader => "NoLeader",
+            Self::ServerDown => "ServerDown",
+            Self::DataRolledBack => "DataRolledBack",
+            Self::SafetyPause => "SafetyPause",
+            Self::ClusterUnhealthy => "ClusterUnhealthy",
+            Self::ControlPlaneDown => "ControlPlaneDown",
+            Self::ManifestsFailed => "ManifestsFailed",
+            Self::PoolDisconnected => "PoolDisconnected",
+            Self::Silent => "Silent",
+            Self::AgentCrashed => "AgentCrashed",
+            Self::AgentStopped => "AgentStopped",
+            Self::Rebooting => "Rebooting",
+            Self::Disconnection => "Disconnection",
+            Self::NodeMissing => "NodeMissing",
+            Self::KubeletDown => "KubeletDown",
+            Self::NotReady => "NotReady",
+            Self::NoNetworkPlugin => "NoNetworkPlugin",
+            Self::Locked => "Locked",
+            Self::Failed => "Failed",
+            Self::InstallFailing => "InstallFailing",
+            Self::PreflightFailing => "PreflightFailing",
+            Self::Stuck => "Stuck",
+            Self::MaintenanceStopped => "MaintenanceStopped",
+            Self::ConfigurationMismatch => "ConfigurationMismatch",
+            Self::MaintenanceWaiting => "MaintenanceWaiting",
+            Self::BackupOld => "BackupOld",
+            Self::BackupFailed => "BackupFailed",
+            Self::BackupSettingsMismatch => "BackupSettingsMismatch",
+            Self::SnapshotOld => "SnapshotOld",
+            Self::StalePki => "StalePki",
+            Self::Approval => "Approval",
+            Self::Adoption => "Adoption",
+            Self::Rejoining => "Rejoining",
+            Self::CertificatesExpiring => "CertificatesExpiring",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for problem::Kind {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "NoServer",
+            "Refused",
+            "NoQuorum",
+            "NoLeader",
+            "ServerDown",
+            "DataRolledBack",
+            "SafetyPause",
+            "ClusterUnhealthy",
+            "ControlPlaneDown",
+            "ManifestsFailed",
+            "PoolDisconnected",
+            "Silent",
+            "AgentCrashed",
+            "AgentStopped",
+            "Rebooting",
+            "Disconnection",
+            "NodeMissing",
+            "KubeletDown",
+            "NotReady",
+            "NoNetworkPlugin",
+            "Locked",
+            "Failed",
+            "InstallFailing",
+            "PreflightFailing",
+            "Stuck",
+            "MaintenanceStopped",
+            "ConfigurationMismatch",
+            "MaintenanceWaiting",
+            "BackupOld",
+            "BackupFailed",
+            "BackupSettingsMismatch",
+            "SnapshotOld",
+            "StalePki",
+            "Approval",
+            "Adoption",
+            "Rejoining",
+            "CertificatesExpiring",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = problem::Kind;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(problem::Kind::Unspecified),
+                    "NoServer" => Ok(problem::Kind::NoServer),
+                    "Refused" => Ok(problem::Kind::Refused),
+                    "NoQuorum" => Ok(problem::Kind::NoQuorum),
+                    "NoLeader" => Ok(problem::Kind::NoLeader),
+                    "ServerDown" => Ok(problem::Kind::ServerDown),
+                    "DataRolledBack" => Ok(problem::Kind::DataRolledBack),
+                    "SafetyPause" => Ok(problem::Kind::SafetyPause),
+                    "ClusterUnhealthy" => Ok(problem::Kind::ClusterUnhealthy),
+                    "ControlPlaneDown" => Ok(problem::Kind::ControlPlaneDown),
+                    "ManifestsFailed" => Ok(problem::Kind::ManifestsFailed),
+                    "PoolDisconnected" => Ok(problem::Kind::PoolDisconnected),
+                    "Silent" => Ok(problem::Kind::Silent),
+                    "AgentCrashed" => Ok(problem::Kind::AgentCrashed),
+                    "AgentStopped" => Ok(problem::Kind::AgentStopped),
+                    "Rebooting" => Ok(problem::Kind::Rebooting),
+                    "Disconnection" => Ok(problem::Kind::Disconnection),
+                    "NodeMissing" => Ok(problem::Kind::NodeMissing),
+                    "KubeletDown" => Ok(problem::Kind::KubeletDown),
+                    "NotReady" => Ok(problem::Kind::NotReady),
+                    "NoNetworkPlugin" => Ok(problem::Kind::NoNetworkPlugin),
+                    "Locked" => Ok(problem::Kind::Locked),
+                    "Failed" => Ok(problem::Kind::Failed),
+                    "InstallFailing" => Ok(problem::Kind::InstallFailing),
+                    "PreflightFailing" => Ok(problem::Kind::PreflightFailing),
+                    "Stuck" => Ok(problem::Kind::Stuck),
+                    "MaintenanceStopped" => Ok(problem::Kind::MaintenanceStopped),
+                    "ConfigurationMismatch" => Ok(problem::Kind::ConfigurationMismatch),
+                    "MaintenanceWaiting" => Ok(problem::Kind::MaintenanceWaiting),
+                    "BackupOld" => Ok(problem::Kind::BackupOld),
+                    "BackupFailed" => Ok(problem::Kind::BackupFailed),
+                    "BackupSettingsMismatch" => Ok(problem::Kind::BackupSettingsMismatch),
+                    "SnapshotOld" => Ok(problem::Kind::SnapshotOld),
+                    "StalePki" => Ok(problem::Kind::StalePki),
+                    "Approval" => Ok(problem::Kind::Approval),
+                    "Adoption" => Ok(problem::Kind::Adoption),
+                    "Rejoining" => Ok(problem::Kind::Rejoining),
+                    "CertificatesExpiring" => Ok(problem::Kind::CertificatesExpiring),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for problem::Severity {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Broken => "broken",
+            Self::Decide => "decide",
+            Self::Notice => "notice",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for problem::Severity {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "broken",
+            "decide",
+            "notice",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = problem::Severity;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "broken" => Ok(problem::Severity::Broken),
+                    "decide" => Ok(problem::Severity::Decide),
+                    "notice" => Ok(problem::Severity::Notice),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Put {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -17404,6 +17987,9 @@ impl serde::Serialize for Put {
                 put::Item::Status(v) => {
                     struct_ser.serialize_field("status", v)?;
                 }
+                put::Item::Verdict(v) => {
+                    struct_ser.serialize_field("verdict", v)?;
+                }
             }
         }
         struct_ser.end()
@@ -17425,6 +18011,7 @@ impl<'de> serde::Deserialize<'de> for Put {
             "server",
             "user",
             "status",
+            "verdict",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -17438,6 +18025,7 @@ impl<'de> serde::Deserialize<'de> for Put {
             Server,
             User,
             Status,
+            Verdict,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -17468,6 +18056,7 @@ impl<'de> serde::Deserialize<'de> for Put {
                             "server" => Ok(GeneratedField::Server),
                             "user" => Ok(GeneratedField::User),
                             "status" => Ok(GeneratedField::Status),
+                            "verdict" => Ok(GeneratedField::Verdict),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -17551,6 +18140,13 @@ impl<'de> serde::Deserialize<'de> for Put {
                                 return Err(serde::de::Error::duplicate_field("status"));
                             }
                             item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Status)
+;
+                        }
+                        GeneratedField::Verdict => {
+                            if item__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("verdict"));
+                            }
+                            item__ = map_.next_value::<::std::option::Option<_>>()?.map(put::Item::Verdict)
 ;
                         }
                     }
@@ -22887,6 +23483,9 @@ impl serde::Serialize for Status {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Status", len)?;
         if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
@@ -22979,6 +23578,9 @@ impl serde::Serialize for Status {
         if true {
             struct_ser.serialize_field("userClusters", &self.user_clusters)?;
         }
+        if let Some(v) = self.verdict.as_ref() {
+            struct_ser.serialize_field("verdict", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -23031,6 +23633,7 @@ impl<'de> serde::Deserialize<'de> for Status {
             "backups",
             "user_clusters",
             "userClusters",
+            "verdict",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -23062,6 +23665,7 @@ impl<'de> serde::Deserialize<'de> for Status {
             FullNetworks,
             Backups,
             UserClusters,
+            Verdict,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -23110,6 +23714,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                             "fullNetworks" | "full_networks" => Ok(GeneratedField::FullNetworks),
                             "backups" => Ok(GeneratedField::Backups),
                             "userClusters" | "user_clusters" => Ok(GeneratedField::UserClusters),
+                            "verdict" => Ok(GeneratedField::Verdict),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -23156,6 +23761,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                 let mut full_networks__ = None;
                 let mut backups__ = None;
                 let mut user_clusters__ = None;
+                let mut verdict__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Fleet => {
@@ -23334,6 +23940,12 @@ impl<'de> serde::Deserialize<'de> for Status {
                             }
                             user_clusters__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Verdict => {
+                            if verdict__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("verdict"));
+                            }
+                            verdict__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Status {
@@ -23364,6 +23976,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                     full_networks: full_networks__.unwrap_or_default(),
                     backups: backups__,
                     user_clusters: user_clusters__.unwrap_or_default(),
+                    verdict: verdict__,
                 })
             }
         }
@@ -26493,6 +27106,132 @@ impl<'de> serde::Deserialize<'de> for UserRole {
             }
         }
         deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Verdict {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Verdict", len)?;
+        if true {
+            struct_ser.serialize_field("sentence", &self.sentence)?;
+        }
+        if true {
+            struct_ser.serialize_field("problems", &self.problems)?;
+        }
+        if true {
+            struct_ser.serialize_field("nodesNeedingAttention", &self.nodes_needing_attention)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Verdict {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "sentence",
+            "problems",
+            "nodes_needing_attention",
+            "nodesNeedingAttention",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Sentence,
+            Problems,
+            NodesNeedingAttention,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "sentence" => Ok(GeneratedField::Sentence),
+                            "problems" => Ok(GeneratedField::Problems),
+                            "nodesNeedingAttention" | "nodes_needing_attention" => Ok(GeneratedField::NodesNeedingAttention),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Verdict;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Verdict")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Verdict, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut sentence__ = None;
+                let mut problems__ = None;
+                let mut nodes_needing_attention__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Sentence => {
+                            if sentence__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sentence"));
+                            }
+                            sentence__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Problems => {
+                            if problems__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("problems"));
+                            }
+                            problems__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NodesNeedingAttention => {
+                            if nodes_needing_attention__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodesNeedingAttention"));
+                            }
+                            nodes_needing_attention__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Verdict {
+                    sentence: sentence__.unwrap_or_default(),
+                    problems: problems__.unwrap_or_default(),
+                    nodes_needing_attention: nodes_needing_attention__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Verdict", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for WatchRequest {

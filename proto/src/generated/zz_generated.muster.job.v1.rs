@@ -53,6 +53,12 @@ pub struct NamedFile {
     /// The size in bytes, or 0 if it is unknown.
     #[prost(uint64, tag = "6")]
     pub size: u64,
+    /// The SHA-256 of the zstd file that the servers send instead of the content. Empty if there is none.
+    #[prost(string, tag = "7")]
+    pub compressed_sha256: ::prost::alloc::string::String,
+    /// The size of that zstd file in bytes.
+    #[prost(uint64, tag = "8")]
+    pub compressed_size: u64,
 }
 /// The input of the `install-os` job.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

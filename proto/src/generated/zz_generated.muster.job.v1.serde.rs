@@ -310,6 +310,12 @@ impl serde::Serialize for NamedFile {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.NamedFile", len)?;
         if true {
             struct_ser.serialize_field("architecture", &self.architecture)?;
@@ -331,6 +337,14 @@ impl serde::Serialize for NamedFile {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("size", ToString::to_string(&self.size).as_str())?;
         }
+        if true {
+            struct_ser.serialize_field("compressedSha256", &self.compressed_sha256)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("compressedSize", ToString::to_string(&self.compressed_size).as_str())?;
+        }
         struct_ser.end()
     }
 }
@@ -348,6 +362,10 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
             "sha256",
             "url",
             "size",
+            "compressed_sha256",
+            "compressedSha256",
+            "compressed_size",
+            "compressedSize",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -358,6 +376,8 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
             Sha256,
             Url,
             Size,
+            CompressedSha256,
+            CompressedSize,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -385,6 +405,8 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                             "sha256" => Ok(GeneratedField::Sha256),
                             "url" => Ok(GeneratedField::Url),
                             "size" => Ok(GeneratedField::Size),
+                            "compressedSha256" | "compressed_sha256" => Ok(GeneratedField::CompressedSha256),
+                            "compressedSize" | "compressed_size" => Ok(GeneratedField::CompressedSize),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -410,6 +432,8 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                 let mut sha256__ = None;
                 let mut url__ = None;
                 let mut size__ = None;
+                let mut compressed_sha256__ = None;
+                let mut compressed_size__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Architecture => {
@@ -450,6 +474,20 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::CompressedSha256 => {
+                            if compressed_sha256__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("compressedSha256"));
+                            }
+                            compressed_sha256__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CompressedSize => {
+                            if compressed_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("compressedSize"));
+                            }
+                            compressed_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(NamedFile {
@@ -459,6 +497,8 @@ impl<'de> serde::Deserialize<'de> for NamedFile {
                     sha256: sha256__.unwrap_or_default(),
                     url: url__.unwrap_or_default(),
                     size: size__.unwrap_or_default(),
+                    compressed_sha256: compressed_sha256__.unwrap_or_default(),
+                    compressed_size: compressed_size__.unwrap_or_default(),
                 })
             }
         }
