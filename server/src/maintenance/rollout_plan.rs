@@ -227,8 +227,7 @@ impl<'a> Inputs<'a> {
         let lacks = |node: &&Node| self.lacks(node, release);
         let planes = count(self.control_planes().filter(lacks).count());
         let source = self.source(release);
-        let mut steps =
-            vec![(format!("download binaries and images on all machines from {source}; no downtime"), FETCH_S)];
+        let mut steps = vec![(format!("download binaries and images from {source}; no downtime"), FETCH_S)];
         if !self.request.options.no_snapshot && !self.cluster.spec.has_external_etcd() {
             steps.push(("take an etcd snapshot: it is the only way to roll back".to_owned(), SNAPSHOT_S));
         }

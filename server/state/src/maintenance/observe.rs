@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use muster_cluster::{
     JobKinds,
-    enums::Reboot,
+    enums::{Reboot, SoftwareSource},
     maintenance::{drain::REBOOT_REQUIRED, upgrade::Inspection},
     release::{EtcdVerdict, VersionNumbers},
 };
@@ -40,7 +40,13 @@ fn jobs<const N: usize>(all: [(JobKind, bool); N]) -> JobKinds {
 
 /// Marks the workers whose `prepare-update` is unlikely to find a problem of its own: they have passed
 /// `check-update`, have no local changes, and are like an earlier worker in what else that job checks.
-fn allow_late_downloads(upgrade: &Rollout, nodes: &[&Node], machines: &mut [Machine]) {
+///
+/// A worker that gets its images from archives cannot wait, because it may have no registry. kubeadm runs
+/// its test Job, and the new kube-proxy and CoreDNS, on any Node before the first kubelet is upgraded.
+fn allow_late_downloads(cluster: &Cluster, upgrade: &Rollout, nodes: &[&Node], machines: &mut [Machine]) {
+    if upgrade.release().is_some_and(|release| release.files.iter().any(|file| file.name.ends_with(".tar"))) {
+        return;
+    }
     let mut seen = BTreeSet::new();
     for (node, machine) in nodes.iter().zip(machines) {
         let downloads = machine.needs.contains(JobKind::UpdateKubelet) && !node.upgrades_by_reboot();
@@ -48,10 +54,14 @@ fn allow_late_downloads(upgrade: &Rollout, nodes: &[&Node], machines: &mut [Mach
         let Some(report) = node.preflight.as_ref().filter(|_| is_eligible) else { continue };
         let software = [&report.kubelet_version, &report.kubelet_flags_digest, &report.container_runtime];
         let is_first = seen.insert((machine.pool, &node.facts.architecture, &report.kernel, software));
-        let check = node.jobs.iter().rfind(|job| job.kind == JobKind::CheckUpdate);
-        let check = check.filter(|job| upgrade.began_ms.saturating_sub(job.created_ms) < CHECK_FRESH_MS);
+        let checks = node.jobs.iter().filter(|job| job.kind == JobKind::CheckUpdate);
+        let mut checks =
+            checks.filter(|job| upgrade.began_ms.saturating_sub(job.created_ms) < CHECK_FRESH_MS).peekable();
         machine.may_download_late = !is_first
-            && check.is_some_and(|job| job.state == JobState::Done)
+            && cluster.pool_of(node).is_some_and(|pool| pool.install.software != Some(SoftwareSource::Bundle))
+            && checks.peek().is_some()
+            // A warning may mean that the registry is unreachable.
+            && checks.all(|job| job.state == JobState::Done && job.evidence.message.quoted_text().is_none_or(str::is_empty))
             && report.drift.is_empty()
             && report.drift_error.is_empty();
     }
@@ -256,7 +266,7 @@ impl State {
         let mut machines: Vec<Machine> =
             nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
         if let Some(upgrade) = record.running().filter(|it| it.generation().is_none()) {
-            allow_late_downloads(upgrade, nodes, &mut machines);
+            allow_late_downloads(cluster, upgrade, nodes, &mut machines);
         }
         let pools = self.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
         let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];

@@ -1,5 +1,6 @@
 //! Tests of the `check-update` jobs that are started when an upgrade is planned.
 
+use muster_cluster::{artifact::FROM_SERVERS, enums::SoftwareSource, maintenance::upgrade::NamedFile};
 use muster_state::command::CheckUpdate;
 
 use super::*;
@@ -43,8 +44,6 @@ fn number_of_check_update_jobs_per_node_is_capped() {
 
 #[test]
 fn upgrade_of_a_bundle_pool_takes_its_files_from_the_bundle_unless_the_release_has_them() {
-    use muster_cluster::{artifact::FROM_SERVERS, enums::SoftwareSource, maintenance::upgrade::NamedFile};
-
     let mut fleet = Fleet::new();
     fleet.world.done(world::record_server(1));
     (1..=5).for_each(|it| fleet.send_hello(&id(it), OLD, |hello| hello.facts.architecture = "x86_64".into()));
@@ -73,28 +72,39 @@ fn upgrade_of_a_bundle_pool_takes_its_files_from_the_bundle_unless_the_release_h
     assert_eq!(worker.software, Some(SoftwareSource::Bundle));
 }
 
-/// Starts an upgrade of a cluster with 5 workers, after a check that all but `failing` pass. `change`
-/// edits the last worker's report.
-fn checked_upgrade(failing: Option<u8>, change: fn(&mut RecordHello)) -> Fleet {
+fn with_five_workers() -> Fleet {
     let mut world = World::busy();
     for machine in 7..=9 {
         world.worker(machine);
     }
-    let mut fleet = Fleet::from_world(world);
-    fleet.send_hello(&id(9), OLD, change);
+    Fleet::from_world(world)
+}
+
+const MACHINES: [u8; 8] = [1, 2, 3, 4, 5, 7, 8, 9];
+
+/// Runs `rollout` until its first disruption, after a check that has the result `of_last` on the last
+/// worker and passes on all other machines.
+fn start_after_check(mut fleet: Fleet, rollout: StartRollout, of_last: &JobOutcome) -> Fleet {
     fleet.world.done(check(&[NEW]));
-    for machine in [1, 2, 3, 4, 5, 7, 8, 9] {
-        let job = checks(&fleet, machine).remove(0);
-        fleet.end(&job, if failing == Some(machine) { failed("no space") } else { done(None) });
+    for machine in MACHINES {
+        let job = checks(&fleet, machine).pop().unwrap();
+        fleet.end(&job, if machine == 9 { of_last.clone() } else { done(None) });
     }
-    fleet.world.done(upgrade(&[NEW]));
+    fleet.world.done(rollout);
     fleet.run_to(&id(1), JobKind::UpdateControlPlane);
     fleet
 }
 
+/// Starts a checked upgrade of a cluster with 5 workers. `change` edits the last worker's report.
+fn checked_upgrade(of_last: &JobOutcome, change: fn(&mut RecordHello)) -> Fleet {
+    let mut fleet = with_five_workers();
+    fleet.send_hello(&id(9), OLD, change);
+    start_after_check(fleet, upgrade(&[NEW]), of_last)
+}
+
 #[test]
 fn workers_download_two_batches_ahead_of_the_rollout() {
-    let mut fleet = checked_upgrade(None, |_| {});
+    let mut fleet = checked_upgrade(&done(None), |_| {});
     assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4, 5].map(id));
     fleet.run_to(&id(5), JobKind::UpdateKubelet);
     let prepared = fleet.jobs(JobKind::PrepareUpdate);
@@ -105,11 +115,13 @@ fn workers_download_two_batches_ahead_of_the_rollout() {
 
 #[test]
 fn worker_that_differs_or_has_not_passed_its_check_is_prepared_before_the_first_disruption() {
+    let warning = JobOutcome::Succeeded { members: None, observation: None, summary: "warning: no registry".into() };
     for fleet in [
-        checked_upgrade(Some(9), |_| {}),
-        checked_upgrade(None, |hello| hello.facts.architecture = "aarch64".into()),
-        checked_upgrade(None, |hello| hello.preflight.kubelet_flags_digest = "other".into()),
-        checked_upgrade(None, |hello| hello.preflight.drift_error = "unknown".into()),
+        checked_upgrade(&failed("no space"), |_| {}),
+        checked_upgrade(&warning, |_| {}),
+        checked_upgrade(&done(None), |hello| hello.facts.architecture = "aarch64".into()),
+        checked_upgrade(&done(None), |hello| hello.preflight.kubelet_flags_digest = "other".into()),
+        checked_upgrade(&done(None), |hello| hello.preflight.drift_error = "unknown".into()),
     ] {
         assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4, 5, 9].map(id));
     }
@@ -117,8 +129,25 @@ fn worker_that_differs_or_has_not_passed_its_check_is_prepared_before_the_first_
 
 #[test]
 fn worker_that_is_down_and_uses_up_the_budget_does_not_wait_for_its_turn_to_download() {
-    let mut fleet = checked_upgrade(None, |_| {});
+    let mut fleet = checked_upgrade(&done(None), |_| {});
     fleet.not_ready = vec![fleet.world.node(&id(9)).label()];
     fleet.run_to(&id(9), JobKind::UpdateKubelet);
     assert!(!fleet.jobs(JobKind::PrepareUpdate).contains(&id(8)));
+}
+
+#[test]
+fn all_workers_import_their_image_archives_before_kubeadm_upgrades_the_addons() {
+    let mut bundled = with_five_workers();
+    bundled.world.done(world::record_server(1));
+    for machine in MACHINES {
+        bundled.send_hello(&id(machine), OLD, |hello| hello.facts.architecture = "x86_64".into());
+    }
+    bundled.configure(|spec| spec.pools[1].install.software = Some(SoftwareSource::Bundle));
+    bundled.world.done(crate::artifacts::add(crate::artifacts::bundle(NEW)));
+    let mut with_archive = upgrade(&[NEW]);
+    let archive = NamedFile { name: "a.tar".into(), url: "/a".into(), sha256: "a".repeat(64), ..NamedFile::default() };
+    with_archive.releases[0].files.push(archive);
+    for (fleet, rollout) in [(bundled, upgrade(&[NEW])), (with_five_workers(), with_archive)] {
+        assert_eq!(start_after_check(fleet, rollout, &done(None)).jobs(JobKind::PrepareUpdate), MACHINES.map(id));
+    }
 }
