@@ -187,7 +187,9 @@ impl<'a> Planner<'a> {
     fn tolerate_failures(&mut self) {
         for (at, machine) in self.machines().filter(|(_, it)| it.activity == Activity::Failed) {
             let tolerance = &mut self.pools[machine.pool].tolerance;
-            let is_tolerable = machine.is_updating() && !machine.is_control_plane() && machine.leaving.is_none();
+            let is_preparing = machine.needs.contains(JobKind::PrepareUpdate) && !machine.is_in_cycle();
+            let is_tolerable =
+                (machine.is_updating() || is_preparing) && !machine.is_control_plane() && machine.leaving.is_none();
             if is_tolerable && self.canaries[machine.pool] == Canary::Passed && *tolerance > 0 {
                 *tolerance -= 1;
                 self.push(at, Move::LeaveBehind(at));

@@ -151,3 +151,20 @@ fn all_workers_import_their_image_archives_before_kubeadm_upgrades_the_addons() 
         assert_eq!(start_after_check(fleet, rollout, &done(None)).jobs(JobKind::PrepareUpdate), MACHINES.map(id));
     }
 }
+
+#[test]
+fn failed_download_after_the_canary_counts_against_max_failed() {
+    for (max_failed, failing, is_tolerated) in [(1, 9, true), (0, 9, false), (1, 7, false)] {
+        let mut fleet = with_five_workers();
+        fleet.configure(|spec| spec.pools[1].max_failed = max_failed);
+        let mut fleet = start_after_check(fleet, upgrade(&[NEW]), &done(None));
+        let job = fleet.run_to(&id(failing), JobKind::PrepareUpdate);
+        // The third worker downloads while the canary is in its cycle, which this Pod keeps open.
+        fleet.unready_pod = (failing == 7).then(|| "storage/disk".to_owned());
+        fleet.end(&job, failed("no space"));
+        fleet.run();
+        let own = &fleet.world.node(&job.node).maintenance;
+        assert_eq!((own.tolerated_failure.is_some(), fleet.step(&job.node)), (is_tolerated, None));
+        assert_eq!(fleet.cluster().maintenance.running().is_none(), is_tolerated, "{:?}", fleet.waits());
+    }
+}

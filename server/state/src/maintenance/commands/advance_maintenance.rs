@@ -168,7 +168,9 @@ fn leave_behind(state: &mut State, cluster: &ClusterId, id: &NodeId) -> Result<(
         return require(false);
     };
     let is_tolerated = cluster.pool_of(node).is_some_and(|pool| state.failure_tolerance(cluster, pool) > 0);
-    require(is_updating && is_tolerated && !node.is_control_plane())?;
+    let is_preparing =
+        cluster.needs_of(node).contains(JobKind::PrepareUpdate) && !own.cycle.as_ref().is_some_and(Cycle::is_active);
+    require((is_updating || is_preparing) && is_tolerated && !node.is_control_plane())?;
     let number = rollout.number;
     let Some(node) = state.nodes.get_mut(id) else { return Ok(()) };
     (node.maintenance.skipped_in, node.maintenance.tolerated_failure) = (number, Some(failure));
