@@ -1,12 +1,20 @@
 //! Orders the downloads of agents, so that the machine that its cluster waits for gets the link first.
 //! A download yields only to those of its own cluster.
 
+use std::time::Duration;
+
 use muster_state::{ClusterId, NodeId, State, record::Node};
-use tokio::sync::{Semaphore, SemaphorePermit, watch};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit, watch},
+    time::{Instant, timeout_at},
+};
 
 /// The maximum number of concurrent downloads by workers, and also by control planes. Each buffers
 /// about 1 MiB, and a few saturate the network.
 const DOWNLOADS_MAX: usize = 32;
+/// How long a download waits for those of a lower rank. It then gets a whole turn, so that a slow or
+/// stalled control plane cannot starve its cluster. This must be shorter than a time slice.
+const YIELD_MAX: Duration = Duration::from_secs(20);
 
 /// A machine's place in the order of its cluster's downloads. The lowest goes first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +56,8 @@ pub(super) struct Queue {
 pub(super) struct Turn<'a> {
     queue: &'a Queue,
     own: (ClusterId, Rank),
+    /// Whether the download has already waited for [`YIELD_MAX`].
+    is_overdue: bool,
     _permit: SemaphorePermit<'a>,
 }
 
@@ -68,17 +78,19 @@ impl Queue {
     pub(super) async fn turn(&self, own: (ClusterId, Rank)) -> Turn<'_> {
         let (is_worker, mut running) = (own.1 == Rank::Worker, self.running.subscribe());
         let permits = if is_worker { &self.worker_permits } else { &self.control_plane_permits };
+        let (mut deadline, mut is_overdue) = (None::<Instant>, false);
         loop {
             let permit = permits.acquire().await.expect("the semaphore is never closed");
-            if !is_outranked(&running.borrow_and_update(), &own) {
+            if is_overdue || !is_outranked(&running.borrow_and_update(), &own) {
                 if !is_worker {
                     self.running.send_modify(|all| all.push(own.clone()));
                 }
-                return Turn { queue: self, own, _permit: permit };
+                return Turn { queue: self, own, is_overdue, _permit: permit };
             }
             // Other clusters can use the permit meanwhile.
             drop(permit);
-            running.changed().await.expect("the queue holds the sender");
+            let until = *deadline.get_or_insert_with(|| Instant::now() + YIELD_MAX);
+            is_overdue = timeout_at(until, running.changed()).await.is_err();
         }
     }
 }
@@ -86,7 +98,7 @@ impl Queue {
 impl Turn<'_> {
     /// Checks whether the download must end, because a machine with a lower rank has started one.
     pub(super) fn must_yield(&self) -> bool {
-        is_outranked(&self.queue.running.borrow(), &self.own)
+        !self.is_overdue && is_outranked(&self.queue.running.borrow(), &self.own)
     }
 }
 
@@ -106,8 +118,16 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn control_plane_passes_a_full_queue_and_holds_back_only_its_own_cluster() {
+    #[tokio::test(start_paused = true)]
+    async fn stalled_control_plane_delays_a_worker_only_briefly() {
+        let (queue, started) = (Queue::new(), Instant::now());
+        let _stalled = queue.turn((ClusterId::from("a"), Rank::Init)).await;
+        let worker = timeout_at(started + 2 * YIELD_MAX, queue.turn((ClusterId::from("a"), Rank::Worker))).await;
+        assert!(started.elapsed() >= YIELD_MAX && !worker.unwrap().must_yield());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn control_plane_passes_a_full_queue_and_holds_back_only_its_own_cluster() {
         let queue = Queue::new();
         let turn = |cluster: &str, rank: Rank| Box::pin(queue.turn((ClusterId::from(cluster), rank)));
         let mut workers: Vec<_> = (0..DOWNLOADS_MAX).map(|_| turn("a", Rank::Worker).now_or_never().unwrap()).collect();
