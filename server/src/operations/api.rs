@@ -60,10 +60,9 @@ pub(crate) async fn watch(
     let (number, own) = (find(server, scope(server, &request)?, &request.get_ref().operation).await?, server.clone());
     Ok(stream::start(&server.stopping, move |reader| async move {
         let mut sent = (Operation::default(), Instant::now());
+        let cluster = own.store.read(|state| state.operation(number).map(|operation| operation.cluster.clone()));
+        let mut changes = own.store.watch_cluster(&cluster.ok_or_else(|| not_found(&format!("op-{number}")))?);
         loop {
-            let concerns =
-                own.store.read(|state| Some(stream::concerns_cluster(state, &state.operation(number)?.cluster)));
-            let mut changes = own.store.watch(concerns.ok_or_else(|| not_found(&format!("op-{number}")))?);
             let started = Instant::now();
             let now = view(&own, number)?;
             let pause = (started.elapsed() * RENDER_PAUSE_FACTOR).max(RENDER_INTERVAL_MIN);

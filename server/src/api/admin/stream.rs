@@ -1,9 +1,8 @@
 //! Bounded response streams for the admin API. A stream ends when the client disconnects or the
 //! server stops.
 
-use std::{collections::BTreeSet, pin::Pin, time::Duration};
+use std::{pin::Pin, time::Duration};
 
-use muster_state::{Change, ClusterId, State};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tokio_util::sync::CancellationToken;
@@ -97,14 +96,6 @@ where
         }
     });
     Response::new(Box::pin(ReceiverStream::new(stream)))
-}
-
-/// Returns a filter for the changes of a cluster and its current nodes. It misses nodes that are
-/// added later, so a stream must also poll, and then subscribe again.
-pub(crate) fn concerns_cluster(state: &State, cluster: &ClusterId) -> impl Fn(&Change) -> bool + Send + use<> {
-    let nodes = state.nodes_of(cluster).map(|node| Change::Node(node.id.clone()));
-    let own: BTreeSet<Change> = nodes.chain([Change::Cluster(cluster.clone())]).collect();
-    move |change: &Change| own.contains(change)
 }
 
 #[cfg(test)]

@@ -122,7 +122,7 @@ impl Feed {
         loop {
             let store = &self.scope.server.store;
             let mut changes = match self.scope.only_cluster() {
-                Some(cluster) => store.watch(store.read(|state| stream::concerns_cluster(state, cluster))),
+                Some(cluster) => store.watch_cluster(cluster),
                 None => store.watch(|_| true),
             };
             // Sleep after subscribing, so that an entry which the subscription missed has time to

@@ -88,13 +88,10 @@ fn error_for_an_invalid_filter_names_the_invalid_field() {
 }
 
 #[test]
-fn request_about_one_cluster_neither_visits_nor_wakes_for_the_nodes_of_another() {
+fn request_about_one_cluster_does_not_visit_the_nodes_of_another() {
     let state = mk_three();
-    for (cluster, visited, wakes) in [(CLUSTER, vec![A, B, C], true), ("other", vec![C], false)] {
+    for (cluster, visited) in [(CLUSTER, vec![A, B, C]), ("other", vec![C])] {
         let filter = Filter { cluster: Some(cluster.into()), ..Filter::everything() };
         assert_eq!(filter.candidates(&state).iter().map(|node| node.id.as_str()).collect::<Vec<_>>(), visited);
-        let concerns = crate::api::admin::stream::concerns_cluster(&state, &cluster.into());
-        assert_eq!(concerns(&muster_state::Change::Node(B.into())), wakes);
-        assert_eq!(concerns(&muster_state::Change::Cluster(CLUSTER.into())), wakes);
     }
 }
