@@ -143,6 +143,22 @@ fn time_with_changed_etcd_data_does_not_count_towards_the_drain_timeout() {
 }
 
 #[test]
+fn time_in_a_cancelled_restore_does_not_count_towards_the_drain_timeout() {
+    let mut fleet = Fleet { world: crate::etcd_restore::with_snapshot(), has_budget: true, ..Fleet::new() };
+    fleet.world.done(healthy());
+    fleet.world.done(MaintainNodes { drain: with_timeout(120), ..reboot(&[4]) });
+    fleet.begin_cycle(&id(4));
+    fleet.world.done(crate::etcd_restore::restore(&[]));
+    fleet.world.now_ms += 300_000;
+    fleet.world.done(crate::operations::cancel(&fleet.world, muster_state::operation::Kind::Restore));
+    for (wait_ms, has_failed) in [(110_000, false), (10_000, true)] {
+        fleet.world.now_ms += wait_ms;
+        fleet.world.done(fleet.sync());
+        assert_eq!(fleet.world.node(&id(4)).maintenance.failure.is_some(), has_failed);
+    }
+}
+
+#[test]
 fn overlapping_suspensions_of_a_drain_are_discounted_once() {
     let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
     fleet.world.done(reboot(&[4]));
