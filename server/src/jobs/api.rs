@@ -70,9 +70,11 @@ fn matching_jobs(
     let steps = nodes.iter().filter(|_| !list_request.node.is_empty()).flat_map(|node| &node.steps);
     let jobs = nodes.iter().flat_map(|node| &node.jobs).map(|job| (usize::MAX, job));
     // The steps of a join are created together, so their position orders them.
-    let (page, next_page_token) = list_request.pager()?.select(steps.enumerate().chain(jobs), |(position, job)| {
-        format!("{:020}/{position:020}/{:>24}", job.created_ms, job.id.0)
-    });
+    let (page, next_page_token) = list_request.pager()?.select_by_time(
+        steps.enumerate().chain(jobs),
+        |(_, job)| job.created_ms,
+        |(position, job)| format!("{position:020}/{:>24}", job.id.0),
+    );
     let items = page.into_iter().map(|(_, job)| super::wire::render(state, job, now_ms)).collect();
     Ok(JobList { items, next_page_token })
 }

@@ -82,6 +82,25 @@ impl Pager {
         let next = if rest.len() > self.size { self.token(&rest[self.size - 1].0) } else { String::new() };
         (rest.into_iter().take(self.size).map(|(_, item)| item).collect(), next)
     }
+
+    /// Selects a page as [`Self::select`] does, ordered by `time` and then by `key`. Builds keys only
+    /// for the items around the page, so it suits long lists.
+    pub(crate) fn select_by_time<T>(
+        &self,
+        all: impl IntoIterator<Item = T>,
+        time: impl Fn(&T) -> u64,
+        key: impl Fn(&T) -> String,
+    ) -> (Vec<T>, String) {
+        let first = self.after.split_once('/').and_then(|(at, _)| at.parse::<u64>().ok()).unwrap_or(0);
+        let mut rest: Vec<T> = all.into_iter().filter(|item| time(item) >= first).collect();
+        let mut later: Vec<u64> = rest.iter().map(&time).filter(|at| *at > first).collect();
+        if later.len() > self.size {
+            // One item beyond the page shows that another page follows.
+            let last = *later.select_nth_unstable(self.size).1;
+            rest.retain(|item| time(item) <= last);
+        }
+        self.select(rest, |item| format!("{:020}/{}", time(item), key(item)))
+    }
 }
 
 #[cfg(test)]
@@ -98,6 +117,23 @@ mod tests {
         assert_eq!(first, ['a', 'b']);
         let second = request(3, &token).pager().unwrap().select("edca".chars(), char::to_string);
         assert_eq!(second, (vec!['c', 'd', 'e'], String::new()));
+    }
+
+    #[test]
+    fn pages_by_time_return_each_item_once_and_build_few_keys() {
+        let (mut all, mut token, keys) = (Vec::<u64>::new(), String::new(), std::cell::Cell::new(0_usize));
+        for _ in 0..25 {
+            let key = |item: &u64| {
+                keys.set(keys.get() + 1);
+                format!("{item:03}")
+            };
+            let pager = request(4, &token).pager().unwrap();
+            let (items, next) = pager.select_by_time((0..100_u64).rev(), |item| *item / 3, key);
+            assert!(keys.take() <= 9);
+            all.extend(items);
+            token = next;
+        }
+        assert_eq!((all, token), ((0..100).collect::<Vec<u64>>(), String::new()));
     }
 
     #[test]
