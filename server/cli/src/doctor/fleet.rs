@@ -101,7 +101,11 @@ impl Fleet {
             // No message is needed, because each server gets its own finding.
             (None, _, None) => Outage::Silent("").verdict(None),
             (Some(status), ..) if status.stale => Outage::NoQuorum.verdict(None),
-            (Some(_), fetched, _) => fetched.clone().unwrap_or_default(),
+            (Some(_), Some(fetched), _) => fetched.clone(),
+            (Some(_), None, _) => {
+                let (what, why) = ("the fleet's health is unknown", "no server returned the list of problems");
+                return diagnosis.findings.push(Finding::problem("servers", what, why, "try again: muster status"));
+            }
         };
         diagnosis.findings.extend(verdict.problems.iter().map(|problem| self.finding(problem)));
         diagnosis.sentence = verdict.sentence;

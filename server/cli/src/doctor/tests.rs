@@ -87,6 +87,13 @@ fn healthy_fleet_has_no_findings() {
 }
 
 #[test]
+fn fleet_is_not_reported_as_healthy_without_a_verdict() {
+    let mut diagnosis = Diagnosis::default();
+    mk_fleet().diagnose(&mut diagnosis);
+    assert!(diagnosis.has_problem() && diagnosis.render().contains("the fleet's health is unknown"));
+}
+
+#[test]
 fn check_is_reported_as_skipped_if_the_resources_it_needs_cannot_be_listed() {
     let mut fleet = mk_fleet();
     let mut of_all = Diagnosis::default();
