@@ -95,11 +95,6 @@ impl State {
         entries.into_iter().map(|entry| entry.id.clone()).collect()
     }
 
-    /// Returns the machines that await approval, using the index.
-    pub fn pending_machines(&self) -> impl Iterator<Item = &Node> {
-        self.index.pending_machines().filter_map(|id| self.nodes.get(id))
-    }
-
     /// Returns the IPv4 addresses and IPv6 /64 networks that have reached the limit of pending
     /// machines.
     pub fn full_networks(&self) -> impl Iterator<Item = &str> {
