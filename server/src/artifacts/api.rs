@@ -144,6 +144,9 @@ pub(crate) async fn download(
     };
     let own = server.clone();
     Ok(stream::start_transfer(&server.stopping, move |reader| async move {
+        let Some(_permit) = own.artifacts.downloads.admit(caller.id).await else {
+            return Err(Status::resource_exhausted("this node has too many open downloads"));
+        };
         send_time_slice(&own, rank, &sha256, offset, &reader).await
     }))
 }

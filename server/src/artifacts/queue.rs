@@ -1,17 +1,20 @@
 //! Orders the downloads of agents, so that the machine that its cluster waits for gets the link first.
 //! A download yields only to those of its own cluster.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use muster_state::{ClusterId, NodeId, State, record::Node};
 use tokio::{
-    sync::{Semaphore, SemaphorePermit, watch},
+    sync::{Mutex, OwnedSemaphorePermit, Semaphore, SemaphorePermit, watch},
     time::{Instant, timeout_at},
 };
 
 /// The maximum number of concurrent downloads by workers, and also by control planes. Each buffers
 /// about 1 MiB, and a few saturate the network.
 const DOWNLOADS_MAX: usize = 32;
+/// The maximum number of running or queued downloads of one node, so that it cannot hold all permits.
+/// An agent makes one call at a time, but the server may not have seen the end of the previous one.
+const NODE_DOWNLOADS_MAX: usize = 2;
 /// How long a download waits for those of a lower rank. It then gets a whole turn, so that a slow or
 /// stalled control plane cannot starve its cluster. This must be shorter than a time slice.
 const YIELD_MAX: Duration = Duration::from_secs(20);
@@ -48,6 +51,7 @@ impl Rank {
 pub(super) struct Queue {
     worker_permits: Semaphore,
     control_plane_permits: Semaphore,
+    node_permits: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     /// The running downloads of control planes.
     running: watch::Sender<Vec<(ClusterId, Rank)>>,
 }
@@ -70,8 +74,17 @@ impl Queue {
         Self {
             worker_permits: Semaphore::new(DOWNLOADS_MAX),
             control_plane_permits: Semaphore::new(DOWNLOADS_MAX),
+            node_permits: Mutex::default(),
             running: watch::Sender::default(),
         }
+    }
+
+    /// Returns the permit that `node` holds while it queues and downloads, or `None` if it has too many.
+    pub(super) async fn admit(&self, node: NodeId) -> Option<OwnedSemaphorePermit> {
+        let mut all = self.node_permits.lock().await;
+        all.retain(|_, permits| permits.available_permits() < NODE_DOWNLOADS_MAX);
+        let permits = all.entry(node).or_insert_with(|| Arc::new(Semaphore::new(NODE_DOWNLOADS_MAX)));
+        Arc::clone(permits).try_acquire_owned().ok()
     }
 
     /// Waits until a machine with this cluster and rank may download.
@@ -117,6 +130,16 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
+
+    #[tokio::test]
+    async fn one_node_cannot_fill_the_queue() {
+        let queue = Queue::new();
+        let admit = |node: &str| queue.admit(node.into()).now_or_never().unwrap();
+        let held: Vec<_> = (0..NODE_DOWNLOADS_MAX).map(|_| admit("n1").unwrap()).collect();
+        assert!(admit("n1").is_none() && admit("n2").is_some());
+        drop(held);
+        assert!(admit("n1").is_some());
+    }
 
     #[tokio::test(start_paused = true)]
     async fn stalled_control_plane_delays_a_worker_only_briefly() {
