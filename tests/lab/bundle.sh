@@ -2,6 +2,7 @@
 # bundle.sh [ha] [SECTION…]: forms a cluster of 1.33.4 from a bundle, on plain Debian machines that reach no registry. Requires root.
 #
 # The machines first wait for the bundle. The cluster has one worker, and one control plane or, with `ha`, three.
+# Without `ha`, the section `upgrade` adds two workers, so that n4 downloads its binaries during the rollout.
 #
 #   create               `bundle create` resumes, repairs its cache, and refuses a wrong checksum and a missing image
 #   damaged              a damaged bundle is refused, and nothing changes
@@ -31,6 +32,7 @@ K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 
 mapfile -t PLANES < <(seq -f n%g "$PLANE_COUNT")
 WORKERS=(n4) SOURCE=() BUNDLE=$WORK/bundle.tar
+if [ "$PLANE_COUNT" = 1 ] && is_selected upgrade; then WORKERS=(n2 n3 n4); fi
 # An image that no Pod uses until a test starts one, named by tag and digest.
 SPARE=$(image etcd | sed 's/:.*/:3.5.26-0/')@$(<"$K8S_LAB/../registry/docker/registry/v2/repositories/etcd/_manifests/tags/3.5.26-0/current/link")
 
@@ -102,7 +104,7 @@ test_damaged() {
   check_output 'has [0-9]+ bytes instead of [0-9]+'
   rm "$WORK/truncated.tar"
   check "no bundle is listed" "$(muster bundle list -o json | jq '.items | length')" 0
-  for name in "${PLANES[@]}" n4; do check "$name is unchanged" "$(software "$name")" none; done
+  for name in "${PLANES[@]}" "${WORKERS[@]}"; do check "$name is unchanged" "$(software "$name")" none; done
 }
 
 test_garbage-collection() {
@@ -143,7 +145,9 @@ test_upgrade() {
   begin; until_done 15
   sed -i "s/version: v[0-9.]*/version: v$TO/" "$WORK/cluster.yaml"
   verify_upgraded ''
-  for name in "${PLANES[@]}" n4; do
+  [ "${#WORKERS[@]}" = 1 ] ||
+    check "n4 first got only kubeadm and its images" "$(count 'prepare-images +Done .*fetched kubeadm and' muster job list n4)" 1
+  for name in "${PLANES[@]}" "${WORKERS[@]}"; do
     check_eventually 30 "$name runs the second bundle's containerd" "$(mirrored_containerd "$TO")" running_containerd "$name"
   done
   check_service_by_name n4
@@ -216,17 +220,18 @@ test_packages() {
 }
 
 section "plain machines wait for the bundle"
-plain_machines "${PLANES[@]}" n4
+plain_machines "${PLANES[@]}" "${WORKERS[@]}"
 in_lab iptables --append INPUT --protocol tcp --dport 443 --jump REJECT
 ENDPOINT=192.0.2.11
 [ "$PLANE_COUNT" = 1 ] || { ENDPOINT=192.0.2.1; start_balancer; }
 ! is_selected packages || serve_repository
 serve
-sed "s/ENDPOINT/$ENDPOINT/; s/COUNT/$PLANE_COUNT/; s/CONTROL_PLANES/$(listed "${PLANES[@]}")/" "$HERE/bundle.yaml" >"$WORK/given.yaml"
-apply "$WORK/given.yaml" "${PLANES[@]}" n4 n5 n6 n7
-agents "${PLANES[@]}" n4
+sed "s/ENDPOINT/$ENDPOINT/; s/COUNT/$PLANE_COUNT/; s/CONTROL_PLANES/$(listed "${PLANES[@]}")/; s/WORKERS/$(listed "${WORKERS[@]}" n5)/" \
+  "$HERE/bundle.yaml" >"$WORK/given.yaml"
+apply "$WORK/given.yaml" "${PLANES[@]}" "${WORKERS[@]}" n5 n6 n7
+agents "${PLANES[@]}" "${WORKERS[@]}"
 first_bundle "$BUNDLE"
-for NAME in "${PLANES[@]}" n4; do
+for NAME in "${PLANES[@]}" "${WORKERS[@]}"; do
   check_eventually 60 "$NAME says how to upload the bundle" yes describe_matches "$NAME" 'muster bundle upload'
   check "$NAME has no Kubernetes or container runtime" "$(software "$NAME")" none
 done
@@ -236,7 +241,7 @@ run_sections true
 section "the cluster forms from the bundle"
 muster bundle upload "$BUNDLE"
 rm "$BUNDLE"
-muster wait cluster/lab --for "control-planes=$PLANE_COUNT,workers=1" --timeout 8m 2>&1 | tail -n 1
+muster wait cluster/lab --for "control-planes=$PLANE_COUNT,workers=${#WORKERS[@]}" --timeout 8m 2>&1 | tail -n 1
 wait_for_observer
 check "n4 runs the bundle's containerd" "$(running_containerd n4)" "$(mirrored_containerd "$KUBERNETES")"
 check "the worker has no control plane images" "$(has_image n4 "$(image kube-apiserver)")" no
@@ -250,6 +255,6 @@ check_output 'connection refused'
 
 SECTIONS=("${AFTER_FORMING[@]}")
 run_sections true
-WORKER_COUNT=1
+WORKER_COUNT=${#WORKERS[@]}
 for NAME in behind runtime-config packages; do ! is_selected $NAME || WORKER_COUNT=$((WORKER_COUNT + 1)); done
 verify_cluster "$PLANE_COUNT" "$WORKER_COUNT" "$(cluster_version)"

@@ -1,4 +1,4 @@
-# A cluster whose machines get all their software from Muster. bundle.sh fills the control planes in.
+# A cluster whose machines get all their software from Muster. bundle.sh fills the nodes in.
 apiVersion: muster/v1
 kind: Cluster
 metadata: { name: lab }
@@ -17,7 +17,7 @@ spec:
     - name: worker
       role: worker
       install: { software: bundle }
-      nodes: [{ name: n4, address: 192.0.2.14 }, { name: n5, address: 192.0.2.15 }]
+      nodes: [WORKERS]
     - name: configured
       role: worker
       install: { software: bundle, replaceRuntimeConfig: false }

@@ -57,6 +57,7 @@ impl Kubeadm {
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::InstallSoftware
             | JobKind::CheckUpdate
+            | JobKind::PrepareImages
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd
             | JobKind::UpdateControlPlane

@@ -96,7 +96,9 @@ impl<'a> Deadline<'a> {
             JobKind::Inspect | JobKind::CheckVirtualIp => {
                 timeout_at(self.at(), job).await.unwrap_or_else(|_| self.failure_in_phase())
             }
-            JobKind::CheckUpdate | JobKind::PrepareUpdate | JobKind::PrepareRestore => self.cancel(stop, job).await,
+            JobKind::CheckUpdate | JobKind::PrepareImages | JobKind::PrepareUpdate | JobKind::PrepareRestore => {
+                self.cancel(stop, job).await
+            }
             _ => job.await,
         }
     }

@@ -173,7 +173,7 @@ impl Kubeadm {
             if outcome.is_ok() {
                 reporter.send_preflight(Box::pin(self.preflight(JoinProgress::default())).await).await;
             }
-        } else if job.kind != JobKind::PrepareUpdate && outcome != Err(JobResult::Stopped) {
+        } else if !job.kind.prepares_update() && outcome != Err(JobResult::Stopped) {
             // The server uses the versions and digests in this report to start the next job.
             reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
         }
@@ -219,7 +219,7 @@ impl Upgrade<'_> {
         }
         if self.job.kind == JobKind::RepairControlPlane {
             return Box::pin(self.repair()).await;
-        } else if self.job.kind != JobKind::PrepareUpdate && !self.is_install() {
+        } else if !self.job.kind.prepares_update() && !self.is_install() {
             Box::pin(self.recover_runtime()).await?;
             Box::pin(self.resume_restart()).await?;
             Box::pin(self.resume_transaction()).await?;
@@ -231,13 +231,13 @@ impl Upgrade<'_> {
             }
             JobKind::InstallSoftware => Box::pin(self.install_software()).await,
             JobKind::UpdateKubeconfigs => Box::pin(self.update_kubeconfigs()).await,
-            JobKind::PrepareUpdate => Box::pin(self.fetch()).await,
+            JobKind::PrepareImages | JobKind::PrepareUpdate => Box::pin(self.fetch()).await,
             JobKind::UpgradeEtcd => Box::pin(self.upgrade_etcd()).await,
             JobKind::UpdateControlPlane => Box::pin(self.upgrade_control_plane()).await,
             _ => Box::pin(self.upgrade_kubelet()).await,
         };
         // A stopped job resumes, unless its timeout cancelled it.
-        let has_timed_out = self.job.kind == JobKind::PrepareUpdate && self.deadline().has_passed();
+        let has_timed_out = self.job.kind.prepares_update() && self.deadline().has_passed();
         if outcome != Err(JobResult::Stopped) || has_timed_out {
             self.clean_up(outcome.is_ok());
         }
@@ -275,21 +275,36 @@ impl Upgrade<'_> {
     }
 
     /// Prepares an upgrade: downloads the target version's binaries and images, and checks the new
-    /// files.
+    /// files. `prepare-images` needs only kubeadm, which lists the images and renders the files.
     async fn fetch(&self) -> Result<Observations, JobResult> {
         self.phase("fetch");
         self.check_machine()?;
-        self.stage_binaries(&binaries::ALL).await?;
-        self.check_kubelet().await?;
+        let is_partial = self.job.kind == JobKind::PrepareImages && Box::pin(self.can_download_later()).await;
+        if is_partial {
+            self.stage_binaries(&[binaries::KUBEADM]).await?;
+        } else {
+            self.stage_binaries(&binaries::ALL).await?;
+            self.check_kubelet().await?;
+        }
         let maps = self.config_maps().await?;
         for scope in Scope::of_node(self.target.control_plane) {
             Box::pin(self.plan_upgrade(*scope, &maps)).await?;
         }
-        Box::pin(self.stage_runtime(&api::text(&maps.cluster["imageRepository"]))).await?;
+        if !is_partial {
+            Box::pin(self.stage_runtime(&api::text(&maps.cluster["imageRepository"]))).await?;
+        }
         let mut images = self.target_images(&maps.cluster, &self.unused_addons().await?).await?;
         images.extend(self.image_of_etcd_step());
         self.ensure_images(&images).await?;
-        Ok(done(format!("fetched the binaries and {} images for {}", images.len(), self.target.version)))
+        let programs = if is_partial { "kubeadm" } else { "the binaries" };
+        Ok(done(format!("fetched {programs} and {} images for {}", images.len(), self.target.version)))
+    }
+
+    /// Checks that nothing suggests a problem with the other binaries. Otherwise only their download
+    /// shows whether the upgrade would fail.
+    async fn can_download_later(&self) -> bool {
+        !self.has_customised_runtime().await
+            && Box::pin(self.check_update()).await.is_ok_and(|warnings| warnings.summary.is_empty())
     }
 
     /// Fails if a kubeadm patches directory is configured but missing.

@@ -89,6 +89,9 @@ pub enum JobKind {
     /// Returns the components of a control plane node that are down to the files that Muster last
     /// applied. Needs no API server.
     RepairControlPlane,
+    /// Does the part of `PrepareUpdate` that cannot wait for a worker's turn: fetches kubeadm and the
+    /// images, and runs the checks that need no other new binary.
+    PrepareImages,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -216,7 +219,9 @@ impl JobKind {
             Self::WaitReady => (JobScope::Join, 24 * 60),
             Self::ReconcileControlPlane => (JobScope::Cluster, 15),
             // Hundreds of machines may each download hundreds of MB from the same source.
-            Self::PrepareUpdate | Self::InstallSoftware | Self::InstallOs => (JobScope::Cluster, 60),
+            Self::PrepareImages | Self::PrepareUpdate | Self::InstallSoftware | Self::InstallOs => {
+                (JobScope::Cluster, 60)
+            }
             // A user waits for the plan that needs the result.
             Self::CheckUpdate | Self::CheckVirtualIp => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
@@ -319,6 +324,11 @@ impl JobKind {
     /// Returns whether the job installs an operating system or the node software before a join.
     pub const fn is_install(self) -> bool {
         matches!(self, Self::InstallSoftware | Self::InstallOs)
+    }
+
+    /// Returns whether the job downloads and checks an update, without changing running components.
+    pub const fn prepares_update(self) -> bool {
+        matches!(self, Self::PrepareImages | Self::PrepareUpdate)
     }
 
     /// Returns whether the job is part of a node's removal from its cluster.

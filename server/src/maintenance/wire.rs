@@ -349,7 +349,7 @@ impl WaitFormatter<'_> {
         let cancel = format!("muster cluster cancel {}", self.cluster.spec.name);
         let has_local_changes = |at: usize| {
             let job = self.maintenance_plan.nodes[at].jobs.iter().rfind(|job| job.is_maintenance());
-            job.is_some_and(|job| job.kind == JobKind::PrepareUpdate)
+            job.is_some_and(|job| job.kind.prepares_update())
                 && !self.maintenance_plan.nodes[at].local_changes().is_empty()
         };
         let configures = self.maintenance_plan.view.rollout.as_ref().is_some_and(RolloutView::publishes);

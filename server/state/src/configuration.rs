@@ -23,7 +23,7 @@ use crate::{
     ClusterId, State,
     maintenance::record::Stage,
     message::{Message, msg},
-    record::{Cluster, Condition, Generation, JobKind, Node, Pool},
+    record::{Cluster, Condition, Generation, Node, Pool},
 };
 
 /// The parts of a node's configuration that need an update.
@@ -309,7 +309,7 @@ impl State {
         // Repeating an update that had no effect would drain the node again and again.
         let is_exempt = |node: &Node| {
             let own = &node.maintenance;
-            let was_updated = own.done.iter().any(|kind| *kind != JobKind::PrepareUpdate);
+            let was_updated = own.done.iter().any(|kind| !kind.prepares_update());
             last.is_some_and(|last| own.skipped_in == last.number || (own.run >= last.number && was_updated))
         };
         self.outdated_nodes(cluster, &configuration.published).any(|node| node.attached.is_some() && !is_exempt(node))

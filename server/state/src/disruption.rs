@@ -104,7 +104,9 @@ impl Disruption {
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
             K::Reboot => Some(Self::PowerOff),
             K::Decommission | K::InstallOs => Some(Self::Wipe),
-            K::Inspect | K::TakeSnapshot | K::CheckUpdate | K::CheckVirtualIp | K::PrepareUpdate => None,
+            K::Inspect | K::TakeSnapshot | K::CheckUpdate | K::CheckVirtualIp | K::PrepareImages | K::PrepareUpdate => {
+                None
+            }
             K::PrepareRestore | K::DiscardRestore | K::InstallSoftware => None,
             K::Init | K::JoinPrepare | K::JoinEtcd | K::JoinFinish | K::JoinWhole | K::JoinWorker => None,
             K::WaitReady | K::Reset | K::Adopt | K::Restore => None,

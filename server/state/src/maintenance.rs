@@ -47,7 +47,8 @@ use crate::{
 use record::{Cycle, Rollout, Step};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
-pub const MAINTENANCE_JOB_KINDS: [JobKind; 6] = [
+pub const MAINTENANCE_JOB_KINDS: [JobKind; 7] = [
+    JobKind::PrepareImages,
     JobKind::PrepareUpdate,
     JobKind::UpgradeEtcd,
     JobKind::UpdateControlPlane,

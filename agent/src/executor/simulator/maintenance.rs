@@ -65,7 +65,7 @@ impl Simulator {
             // A configuration change keeps all versions.
             _ if target().generation != 0 => return Ok(()),
             // Pin the versions, so that they stop following the cluster's version.
-            (JobKind::PrepareUpdate, _) if versions.kubelet.is_empty() => {
+            (JobKind::PrepareImages | JobKind::PrepareUpdate, _) if versions.kubelet.is_empty() => {
                 versions.kubelet = self.fault_value("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
                 versions.api_server = if target().control_plane { versions.kubelet.clone() } else { String::new() };
             }

@@ -5,7 +5,7 @@ use crate::message::messages;
 messages! {
     stage_check() = "checking the versions of the etcd members";
     stage_fetch() = "downloading binaries and images";
-    stage_snapshot() = "the control planes and the first workers have the binaries and images";
+    stage_snapshot() = "all machines have the images, and the first have the binaries";
     rollback_needs_earlier_snapshot() =
         "a control plane already runs this version, so a rollback needs an earlier etcd snapshot";
     rollback_point(number) = "etcd snapshot {number} is the rollback point";

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use muster_cluster::{
     JobKinds,
-    enums::{Reboot, SoftwareSource},
+    enums::Reboot,
     maintenance::{drain::REBOOT_REQUIRED, upgrade::Inspection},
     release::{EtcdVerdict, VersionNumbers},
 };
@@ -20,7 +20,7 @@ use crate::{
     command::Publication,
     configuration::Expected,
     disruption::{Override, Rule, control_planes::why_down},
-    record::{Cluster, JobKind, JobState, Node, Pool, Role},
+    record::{Cluster, JobKind, Node, Pool, Role},
 };
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
@@ -31,39 +31,20 @@ const SYNC_FRESH_MS: u64 = 15_000;
 const TRUSTED_MS: u64 = 60_000;
 /// The minimum time between reboots of a machine that still reports that it needs one.
 const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
-/// How long before an upgrade a `check-update` job counts as part of its plan.
-const CHECK_FRESH_MS: u64 = 15 * 60_000;
 
 fn jobs<const N: usize>(all: [(JobKind, bool); N]) -> JobKinds {
     all.into_iter().filter_map(|(kind, is_needed)| is_needed.then_some(kind)).collect()
 }
 
-/// Marks the workers whose `prepare-update` is unlikely to find a problem of its own: they have passed
-/// `check-update`, have no local changes, and are like an earlier worker in what else that job checks.
-///
-/// A worker that gets its images from archives cannot wait, because it may have no registry. kubeadm runs
-/// its test Job, and the new kube-proxy and CoreDNS, on any Node before the first kubelet is upgraded.
-fn allow_late_downloads(cluster: &Cluster, upgrade: &Rollout, nodes: &[&Node], machines: &mut [Machine]) {
-    if upgrade.release().is_some_and(|release| release.files.iter().any(|file| file.name.ends_with(".tar"))) {
-        return;
-    }
+/// Marks the workers that are like an earlier one in what only the new kubelet and runtime can check.
+fn allow_late_downloads(nodes: &[&Node], machines: &mut [Machine]) {
     let mut seen = BTreeSet::new();
     for (node, machine) in nodes.iter().zip(machines) {
         let downloads = machine.needs.contains(JobKind::UpdateKubelet) && !node.upgrades_by_reboot();
         let is_eligible = downloads && !machine.is_control_plane() && machine.agent == Agent::Ready;
         let Some(report) = node.preflight.as_ref().filter(|_| is_eligible) else { continue };
         let software = [&report.kubelet_version, &report.kubelet_flags_digest, &report.container_runtime];
-        let is_first = seen.insert((machine.pool, &node.facts.architecture, &report.kernel, software));
-        let checks = node.jobs.iter().filter(|job| job.kind == JobKind::CheckUpdate);
-        let mut checks =
-            checks.filter(|job| upgrade.began_ms.saturating_sub(job.created_ms) < CHECK_FRESH_MS).peekable();
-        machine.may_download_late = !is_first
-            && cluster.pool_of(node).is_some_and(|pool| pool.install.software != Some(SoftwareSource::Bundle))
-            && checks.peek().is_some()
-            // A warning may mean that the registry is unreachable.
-            && checks.all(|job| job.state == JobState::Done && job.evidence.message.quoted_text().is_none_or(str::is_empty))
-            && report.drift.is_empty()
-            && report.drift_error.is_empty();
+        machine.may_download_late = !seen.insert((machine.pool, &node.facts.architecture, &report.kernel, software));
     }
 }
 
@@ -126,13 +107,15 @@ impl Node {
         let lacks = |kind| !self.has_done(upgrade, kind);
         // During the node's cycle, the new kubelet may be installed but not running yet.
         let is_in_cycle = self.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
-        let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_cycle;
+        let lacks_images = lacks(JobKind::PrepareImages) && lacks(JobKind::PrepareUpdate);
+        let was_there = self.runs_at_least(version) && lacks_images && !is_in_cycle;
         if is_left_out || was_there || self.runs_later_than(version) || !lacks(JobKind::UpdateKubelet) {
             return JobKinds::default();
         }
         let is_old_member = |name: &String| self.placement().is_some_and(|place| place.name.as_str() == name);
         let is_old = self.is_control_plane() && upgrade.old_members.iter().any(is_old_member);
         jobs([
+            (JobKind::PrepareImages, !is_diskless && lacks_images),
             (JobKind::PrepareUpdate, !is_diskless && lacks(JobKind::PrepareUpdate)),
             (JobKind::UpgradeEtcd, is_old && lacks(JobKind::UpgradeEtcd)),
             (JobKind::UpdateControlPlane, self.is_control_plane() && lacks(JobKind::UpdateControlPlane)),
@@ -265,8 +248,8 @@ impl State {
         let (record, needs) = (&cluster.maintenance, cluster.needs());
         let mut machines: Vec<Machine> =
             nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
-        if let Some(upgrade) = record.running().filter(|it| it.generation().is_none()) {
-            allow_late_downloads(cluster, upgrade, nodes, &mut machines);
+        if record.running().is_some_and(|it| it.generation().is_none()) {
+            allow_late_downloads(nodes, &mut machines);
         }
         let pools = self.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
         let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];

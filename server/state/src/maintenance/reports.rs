@@ -373,11 +373,7 @@ impl Node {
             return;
         }
         let is_disconnected = self.attached.is_none();
-        self.withdraw_jobs(
-            |job| job.is_maintenance() && (is_disconnected || job.kind == JobKind::PrepareUpdate),
-            why,
-            now_ms,
-        );
+        self.withdraw_jobs(|job| job.is_maintenance() && (is_disconnected || job.kind.prepares_update()), why, now_ms);
         let has_job = self.maintenance_job().is_some();
         self.maintenance.failure = None;
         let Some(cycle) = self.maintenance.cycle.as_mut().filter(|cycle| cycle.purpose == Purpose::Update) else {

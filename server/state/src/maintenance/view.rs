@@ -113,7 +113,7 @@ pub struct Machine {
     /// Whether the leader must check the change of this control plane's encryption keys before its
     /// update.
     pub needs_key_check: bool,
-    /// Whether this worker's download may wait for its turn, because a machine like it is prepared
+    /// Whether this worker's binaries may wait for its turn, because a machine like it is prepared
     /// before the first disruption.
     pub may_download_late: bool,
     /// The drain, reboot or removal that has not begun yet, if any.

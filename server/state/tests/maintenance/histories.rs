@@ -40,14 +40,15 @@ struct History {
     are_leases_stuck: bool,
     /// Whether an add-on is rolling out.
     are_addons_rolling: bool,
-    /// Whether the workers have passed the check of the upgrade, so that they may download late.
-    is_checked: bool,
+    /// Whether the workers of a pool are alike, so that they may download late.
+    are_workers_alike: bool,
     versions_left: u32,
     is_calm: bool,
 }
 
 fn needs(machine: &Machine) -> Needs {
-    Needs { fetch: !machine.diskless, etcd: false, control_plane: machine.control_plane, kubelet: true }
+    let fetch = !machine.diskless;
+    Needs { images: fetch, fetch, etcd: false, control_plane: machine.control_plane, kubelet: true }
 }
 
 fn is_stopped(machine: &Machine) -> bool {
@@ -65,7 +66,7 @@ fn is_in_cycle(machine: &Machine) -> bool {
 
 impl History {
     fn new(seed: u64) -> Self {
-        let mut new = Self { chance: seed, is_checked: seed.is_multiple_of(2), ..Self::default() };
+        let mut new = Self { chance: seed, are_workers_alike: seed.is_multiple_of(2), ..Self::default() };
         new.view.budgets = vec![1, 1 + new.random_below(3), 1 + new.random_below(2)];
         (0..1 + new.random_below(3)).for_each(|_| new.add(0));
         (0..new.random_below(8)).for_each(|at| new.add(1 + usize::from(at % 3 == 2)));
@@ -95,7 +96,7 @@ impl History {
         let (control_plane, diskless) = (pool == 0, pool > 0 && self.is_one_in(5));
         let mut machine = Machine { pool, control_plane, diskless, able: true, ..Machine::default() };
         machine.may_download_late =
-            self.is_checked && !control_plane && self.view.machines.iter().any(|it| it.pool == pool);
+            self.are_workers_alike && !control_plane && self.view.machines.iter().any(|it| it.pool == pool);
         if self.view.stage.is_some() && !self.is_one_in(3) {
             machine.needs = needs(&machine);
         }
@@ -256,7 +257,7 @@ impl History {
                 kind == JobKind::UpgradeEtcd || self.etcd == Etcd::Fit,
                 "upgrade to etcd 3.6 without the intermediate version"
             );
-        } else if kind != JobKind::PrepareUpdate {
+        } else if !kind.prepares_update() {
             let (purpose, step) = machine.cycle.expect("stopped without a cycle");
             assert!(!machine.drained_long_ago, "stopped, and may have Pods again");
             assert!(step == Step::Working || (step == Step::Drained && (machine.urgent || !has_failure)));
@@ -303,6 +304,8 @@ impl History {
                 let is_fetched =
                     self.view.machines.iter().all(|it| !it.needs.fetch || (it.may_download_late && it.able));
                 assert!(stage != Stage::Snapshot || is_fetched, "some machines have not fetched their binaries");
+                let has_images = self.view.machines.iter().all(|it| !it.needs.images);
+                assert!(stage != Stage::Snapshot || has_images, "some machines have not fetched their images");
                 if stage == Stage::Prepare && self.view.etcd == Etcd::Old {
                     self.view.has_etcd_step = true;
                     self.view.machines.iter_mut().for_each(|it| it.needs.etcd = it.needs.control_plane);
@@ -363,7 +366,8 @@ impl History {
         match kind {
             _ if fails => {}
             JobKind::LeaveControlPlane | JobKind::Decommission => machine.leaving = Some(Leaving::Due),
-            JobKind::PrepareUpdate => machine.needs.fetch = false,
+            JobKind::PrepareImages => machine.needs.images = false,
+            JobKind::PrepareUpdate => (machine.needs.images, machine.needs.fetch) = (false, false),
             JobKind::UpdateControlPlane => machine.needs.control_plane = false,
             JobKind::UpdateKubelet => self.finish(at),
             JobKind::UpgradeEtcd => {

@@ -80,32 +80,20 @@ fn with_five_workers() -> Fleet {
     Fleet::from_world(world)
 }
 
-const MACHINES: [u8; 8] = [1, 2, 3, 4, 5, 7, 8, 9];
-
-/// Runs `rollout` until its first disruption, after a check that has the result `of_last` on the last
-/// worker and passes on all other machines.
-fn start_after_check(mut fleet: Fleet, rollout: StartRollout, of_last: &JobOutcome) -> Fleet {
-    fleet.world.done(check(&[NEW]));
-    for machine in MACHINES {
-        let job = checks(&fleet, machine).pop().unwrap();
-        fleet.end(&job, if machine == 9 { of_last.clone() } else { done(None) });
-    }
-    fleet.world.done(rollout);
+/// Upgrades a cluster with 5 workers until its first disruption. `change` edits the last worker's report.
+fn started_upgrade(change: fn(&mut RecordHello)) -> Fleet {
+    let mut fleet = with_five_workers();
+    fleet.send_hello(&id(9), OLD, change);
+    fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(1), JobKind::UpdateControlPlane);
     fleet
 }
 
-/// Starts a checked upgrade of a cluster with 5 workers. `change` edits the last worker's report.
-fn checked_upgrade(of_last: &JobOutcome, change: fn(&mut RecordHello)) -> Fleet {
-    let mut fleet = with_five_workers();
-    fleet.send_hello(&id(9), OLD, change);
-    start_after_check(fleet, upgrade(&[NEW]), of_last)
-}
-
 #[test]
-fn workers_download_two_batches_ahead_of_the_rollout() {
-    let mut fleet = checked_upgrade(&done(None), |_| {});
+fn workers_get_their_images_first_and_their_binaries_two_batches_ahead_of_the_rollout() {
+    let mut fleet = started_upgrade(|_| {});
     assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4, 5].map(id));
+    assert_eq!(fleet.jobs(JobKind::PrepareImages), [7, 8, 9].map(id));
     fleet.run_to(&id(5), JobKind::UpdateKubelet);
     let prepared = fleet.jobs(JobKind::PrepareUpdate);
     assert!(prepared.contains(&id(7)) && !prepared.contains(&id(9)), "{prepared:?}");
@@ -114,14 +102,10 @@ fn workers_download_two_batches_ahead_of_the_rollout() {
 }
 
 #[test]
-fn worker_that_differs_or_has_not_passed_its_check_is_prepared_before_the_first_disruption() {
-    let warning = JobOutcome::Succeeded { members: None, observation: None, summary: "warning: no registry".into() };
+fn worker_that_differs_is_prepared_before_the_first_disruption() {
     for fleet in [
-        checked_upgrade(&failed("no space"), |_| {}),
-        checked_upgrade(&warning, |_| {}),
-        checked_upgrade(&done(None), |hello| hello.facts.architecture = "aarch64".into()),
-        checked_upgrade(&done(None), |hello| hello.preflight.kubelet_flags_digest = "other".into()),
-        checked_upgrade(&done(None), |hello| hello.preflight.drift_error = "unknown".into()),
+        started_upgrade(|hello| hello.facts.architecture = "aarch64".into()),
+        started_upgrade(|hello| hello.preflight.kubelet_flags_digest = "other".into()),
     ] {
         assert_eq!(fleet.jobs(JobKind::PrepareUpdate), [1, 2, 3, 4, 5, 9].map(id));
     }
@@ -129,27 +113,21 @@ fn worker_that_differs_or_has_not_passed_its_check_is_prepared_before_the_first_
 
 #[test]
 fn worker_that_is_down_and_uses_up_the_budget_does_not_wait_for_its_turn_to_download() {
-    let mut fleet = checked_upgrade(&done(None), |_| {});
+    let mut fleet = started_upgrade(|_| {});
     fleet.not_ready = vec![fleet.world.node(&id(9)).label()];
     fleet.run_to(&id(9), JobKind::UpdateKubelet);
     assert!(!fleet.jobs(JobKind::PrepareUpdate).contains(&id(8)));
 }
 
 #[test]
-fn all_workers_import_their_image_archives_before_kubeadm_upgrades_the_addons() {
-    let mut bundled = with_five_workers();
-    bundled.world.done(world::record_server(1));
-    for machine in MACHINES {
-        bundled.send_hello(&id(machine), OLD, |hello| hello.facts.architecture = "x86_64".into());
-    }
-    bundled.configure(|spec| spec.pools[1].install.software = Some(SoftwareSource::Bundle));
-    bundled.world.done(crate::artifacts::add(crate::artifacts::bundle(NEW)));
-    let mut with_archive = upgrade(&[NEW]);
-    let archive = NamedFile { name: "a.tar".into(), url: "/a".into(), sha256: "a".repeat(64), ..NamedFile::default() };
-    with_archive.releases[0].files.push(archive);
-    for (fleet, rollout) in [(bundled, upgrade(&[NEW])), (with_five_workers(), with_archive)] {
-        assert_eq!(start_after_check(fleet, rollout, &done(None)).jobs(JobKind::PrepareUpdate), MACHINES.map(id));
-    }
+fn worker_without_its_images_stops_the_upgrade_before_the_first_disruption() {
+    let mut fleet = with_five_workers();
+    fleet.configure(|spec| spec.pools[1].max_failed = 1);
+    fleet.world.done(upgrade(&[NEW]));
+    let job = fleet.run_to(&id(9), JobKind::PrepareImages);
+    fleet.end(&job, failed("no registry"));
+    fleet.run();
+    assert_eq!(fleet.cluster().maintenance.stage(), Some(Stage::Prepare));
 }
 
 #[test]
@@ -157,7 +135,7 @@ fn failed_download_after_the_canary_counts_against_max_failed() {
     for (max_failed, failing, is_tolerated) in [(1, 9, true), (0, 9, false), (1, 7, false)] {
         let mut fleet = with_five_workers();
         fleet.configure(|spec| spec.pools[1].max_failed = max_failed);
-        let mut fleet = start_after_check(fleet, upgrade(&[NEW]), &done(None));
+        fleet.world.done(upgrade(&[NEW]));
         let job = fleet.run_to(&id(failing), JobKind::PrepareUpdate);
         // The third worker downloads while the canary is in its cycle, which this Pod keeps open.
         fleet.unready_pod = (failing == 7).then(|| "storage/disk".to_owned());

@@ -111,6 +111,14 @@ impl Upgrade<'_> {
         Ok(())
     }
 
+    /// Checks whether containerd has a configuration or a unit that may prevent its update.
+    pub(in crate::jobs::update) async fn has_customised_runtime(&self) -> bool {
+        if generated_body(&read_text(self.host, CONFIG)).is_some() {
+            return self.check_kill_mode().await.is_err();
+        }
+        matches!(self.runtime().await, super::Runtime::Managed(_))
+    }
+
     fn has_systemd_cgroups(&self) -> bool {
         !self.kubeadm.requirements().is_some_and(|requirements| requirements.cgroupfs)
     }

@@ -22,6 +22,16 @@ async fn endless_download_stops_at_size_or_disk_limit() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn preparing_images_pulls_kube_proxy_and_finds_that_the_kubelet_is_unavailable() {
+    let (host, mut target) = mk_machine(false);
+    execute(&host, JobKind::PrepareImages, &target).await.unwrap();
+    assert!(!calls(&host, &["PULL r/kube-proxy"]).is_empty() && !host.exists(binaries::KUBELET.staged));
+    target.files = vec![mk_file("kubeadm", NEW)];
+    let failure = execute(&host, JobKind::PrepareImages, &target).await.unwrap_err();
+    assert!(failure.message.contains("have no kubelet"), "{failure:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn partial_download_is_deleted_at_startup() {
     let (host, _) = mk_machine(false);
     host.world().write(binaries::PARTIAL, "half");

@@ -286,8 +286,27 @@ async fn upgrade_keeps_an_edited_configuration_and_its_sandbox_image_and_does_no
 async fn upgrade_is_refused_if_a_restart_of_containerd_would_kill_containers() {
     let host = mk_joined_worker(&mk_bundle(OLD, "1.7")).await;
     host.world().stock().kill_mode = "control-group";
-    let failure = execute(&host, PrepareUpdate, &mk_bundle(NEW, "2.1")).await.unwrap_err();
-    assert!(failure.message.contains("set KillMode=process"), "{failure:?}");
+    for kind in [JobKind::PrepareImages, PrepareUpdate] {
+        let failure = execute(&host, kind, &mk_bundle(NEW, "2.1")).await.unwrap_err();
+        assert!(failure.message.contains("set KillMode=process"), "{failure:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn images_are_prepared_without_the_kubelet_and_the_runtime_unless_its_configuration_is_edited() {
+    for edit in ["", "# edited\n"] {
+        let (host, target) = (mk_joined_worker(&mk_bundle(OLD, "1.7")).await, mk_bundle(NEW, "2.1"));
+        let config = host.world().file(CONFIG) + edit;
+        host.world().write(CONFIG, &config);
+        execute(&host, JobKind::PrepareImages, &target).await.unwrap();
+        assert!(pinned(&host).contains("r/pause:3"));
+        let is_staged = |name: &str| {
+            host.world().files.keys().any(|path| path.starts_with(checkpoint::STAGE) && path.ends_with(name))
+        };
+        assert_eq!(["/kubelet", "/containerd"].map(is_staged), [!edit.is_empty(); 2]);
+        execute(&host, PrepareUpdate, &target).await.unwrap();
+        assert_eq!((["/kubelet", "/containerd"].map(is_staged), calls(&host, &["import"]).len()), ([true; 2], 1));
+    }
 }
 
 #[tokio::test(start_paused = true)]

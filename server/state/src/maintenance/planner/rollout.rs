@@ -85,7 +85,7 @@ impl<'a> Planner<'a> {
         self.machines().filter(move |(_, it)| pass.includes(it))
     }
 
-    /// Returns for each machine, by index, whether its download waits for the rollout to come closer.
+    /// Returns for each machine, by index, whether its binaries wait for the rollout to come closer.
     fn deferred_downloads(&self) -> Vec<bool> {
         let mut queues = BTreeMap::new();
         let is_deferred = |it: &Machine| {
@@ -111,10 +111,17 @@ impl<'a> Planner<'a> {
             // Such a job may start outside a window, and after a failure.
             let is_paused = self.view.violations.iter().any(|rule| *rule != Rule::Window);
             let deferred = self.deferred_downloads();
-            for (at, _) in self.pending(pass).filter(|(at, it)| !deferred[*at] && !it.is_at_work()) {
-                if is_paused { self.wait(Wait::Paused) } else { self.start_job(at, job, &[]) }
+            let mut is_done = true;
+            for (at, machine) in self.pending(pass) {
+                // Images cannot wait: kubeadm upgrades the add-ons on all Nodes with the last control plane.
+                let job = if deferred[at] { JobKind::PrepareImages } else { job };
+                let is_due = machine.needs.contains(job);
+                is_done &= !is_due || machine.agent == Agent::Joining;
+                if is_due && !machine.is_at_work() {
+                    if is_paused { self.wait(Wait::Paused) } else { self.start_job(at, job, &[]) }
+                }
             }
-            return self.pending(pass).all(|(at, it)| deferred[at] || it.agent == Agent::Joining);
+            return is_done;
         }
         let is_sequential = pass.nodes == Nodes::ControlPlanes;
         let is_running = self.machines().any(|(_, it)| it.activity == Activity::Running(job));

@@ -62,6 +62,7 @@ pub(super) struct Machine {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Needs {
+    pub(super) images: bool,
     pub(super) fetch: bool,
     pub(super) etcd: bool,
     pub(super) control_plane: bool,
@@ -130,6 +131,7 @@ impl Cluster {
             (it.down || it.cycle.is_some(), Availability::Unavailable),
         ];
         let needs = [
+            (it.needs.images, JobKind::PrepareImages),
             (it.needs.fetch, JobKind::PrepareUpdate),
             (it.needs.etcd, JobKind::UpgradeEtcd),
             (it.needs.control_plane, JobKind::UpdateControlPlane),

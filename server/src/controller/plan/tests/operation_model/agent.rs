@@ -43,8 +43,8 @@ impl Impact {
             K::Decommission => Self::Wipe,
             // Without consent, the agent writes only to an empty disk.
             K::InstallOs if matches!(job.argument(), JobArgument::OsInstall(it) if !it.wipe.is_empty()) => Self::Wipe,
-            K::InstallOs | K::PrepareUpdate | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
-            kind if kind.is_step() => Self::None,
+            K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
+            kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
         }
     }
@@ -192,7 +192,7 @@ impl Model {
         let can_start = |job: &&Job| job.kind != JobKind::WaitReady || (machine.is_ready() && self.world.api_is_up);
         let next = self.instructions(at).find(can_start).filter(|_| machine.is_connected() && machine.task.is_none());
         let Some((job, attempt)) = next.cloned().zip(self.node(at).map(|node| node.attempt)) else { return };
-        let can_fail = !matches!(job.kind, JobKind::PrepareUpdate | JobKind::TakeSnapshot);
+        let can_fail = !job.kind.prepares_update() && job.kind != JobKind::TakeSnapshot;
         let fails = can_fail && self.machines[at].faults.remove(&Fault::FailingJob);
         let outcome = match if fails { Err("an injected fault".to_owned()) } else { self.execute(at, &job) } {
             Ok(()) => JobOutcome::Succeeded {
