@@ -94,7 +94,7 @@ impl Kubeadm {
         // Later join steps use the kubelet started by the first step, so include its earlier logs.
         let since_ms = self.host.unix_ms().saturating_sub(if job.kind.begins_join() { 0 } else { LOG_LOOKBACK_MS });
         let pulls = self.image_pulls().await;
-        if is_first_call(job) {
+        if is_first_call(job) || job.kind == JobKind::Init {
             // The repository is empty if kubeadm must not pull. The runtime chooses its own sandbox
             // image.
             let Requirements { image_repository: repository, images, .. } = self.requirements().unwrap_or_default();
@@ -104,7 +104,12 @@ impl Kubeadm {
                 |image: &str| images.iter().filter_map(|it| it.split('@').next()).any(|it| image.contains(it));
             let will_fetch =
                 |image: &str| !repository.is_empty() && (is_of_kubernetes(image) || is_of_manifests(image));
-            pulls.begin(will_fetch, reporter).await;
+            if is_first_call(job) {
+                pulls.begin(will_fetch, reporter).await;
+            } else if let Err(error) = pulls.remove_damaged(will_fetch, reporter).await {
+                // An init can resume although the images of its add-ons are damaged.
+                tracing::debug!(%error, "cannot remove images that a power loss may have damaged");
+            }
         }
         let outcome = tokio::select! {
             outcome = self.run_step(job, &pulls, &scrubber, reporter) => outcome,
@@ -241,7 +246,10 @@ impl Kubeadm {
                 || is_written(membership::MANIFEST) && self.host.exists(change_detection::KUBELET_CONFIG);
             poll_until(|| is_written(API_SERVER_MANIFEST) || can_etcd_start()).await;
             self.sync_written();
-            pulls.end(false).await;
+            // An init is still pulling the images of the add-ons, so the record must stay.
+            if !pulls.may_be_damaged() {
+                pulls.record_present().await;
+            }
             poll_until(can_etcd_start).await;
             self.sync_written();
             poll_until(|| self.local_member().has_data).await;

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::{Kubeadm, runtime};
 use crate::host::Host;
 use crate::host::boot::boot_id;
+use crate::host::commands::{mk_call, run_checked};
 use crate::jobs::JobReporter;
 
 /// The file that lists the images that were present before a job began to pull images. It exists
@@ -24,6 +25,18 @@ const RECORD: &str = "/var/lib/muster-agent-pulls.json";
 
 /// How often newly pulled images are flushed to disk. By default, the kernel would wait 30 s.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The filter for the leases that containerd holds during an import or a pull.
+const TEMPORARY_LEASES: &str = r#"labels."containerd.io/gc.expire""#;
+
+/// Returns the tool that imports archives into the runtime at `socket`, unless that is containerd.
+pub(crate) fn other_loader(socket: &str) -> Option<&'static str> {
+    match socket.rsplit('/').next() {
+        Some("crio.sock") => Some("podman"),
+        Some("cri-dockerd.sock") => Some("docker"),
+        _ => None,
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 struct Record {
@@ -69,12 +82,37 @@ impl ImagePulls<'_> {
         self.record_of_earlier_boot().is_some()
     }
 
-    async fn remove_damaged(&self, will_fetch: impl Fn(&str) -> bool, reporter: &JobReporter) -> io::Result<()> {
+    /// Removes what was pulled but not flushed before a reboot: the images that `will_fetch` selects, and
+    /// the layers of unfinished pulls.
+    pub(crate) async fn remove_damaged(
+        &self,
+        will_fetch: impl Fn(&str) -> bool,
+        reporter: &JobReporter,
+    ) -> io::Result<()> {
         if let Some(record) = self.record_of_earlier_boot() {
             let images = self.host.images(&self.socket).await?;
             for image in images.iter().filter(|image| will_fetch(image) && !record.flushed_images.contains(image)) {
                 reporter.line(format!("removing image {image}: the machine rebooted before it was flushed to disk"));
                 self.host.remove_image(&self.socket, image).await?;
+            }
+            if let Err(why) = self.discard_unfinished().await {
+                reporter.line(format!("warning: the layers of interrupted pulls may be damaged: {why}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Deletes the layers of unfinished pulls and imports. They belong to no image, but containerd (1.7)
+    /// keeps them under a lease for a day, and the next pull would reuse them.
+    pub(crate) async fn discard_unfinished(&self) -> Result<(), String> {
+        let leases = |arguments: &[&str]| {
+            let command = ["--address", &self.socket, "--namespace=k8s.io", "leases"];
+            run_checked(self.host, mk_call("ctr", &[&command, arguments].concat()))
+        };
+        if other_loader(&self.socket).is_none() {
+            let listed = leases(&["list", "--quiet", TEMPORARY_LEASES]).await?;
+            for lease in listed.lines() {
+                leases(&["delete", "--sync", "--", lease]).await?;
             }
         }
         Ok(())

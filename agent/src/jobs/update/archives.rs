@@ -16,6 +16,7 @@ use super::runtime::is_runtime_file;
 use crate::clients::api;
 use crate::host::ImageState;
 use crate::host::boot::boot_id;
+use crate::jobs::kubeadm::image_pulls::other_loader;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 
@@ -23,22 +24,11 @@ use crate::report::JobResult;
 const PIN: &str = "io.cri-containerd.pinned=pinned";
 /// The argument of `ctr images label` that removes the pin.
 const UNPIN: &str = "io.cri-containerd.pinned=";
-/// The filter for the leases that containerd holds during an import or a pull.
-const TEMPORARY_LEASES: &str = r#"labels."containerd.io/gc.expire""#;
 /// How long the CRI may take to show a change that `ctr` made. It follows containerd's events.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn is_archive(file: &NamedFile) -> bool {
     file.name.ends_with(".tar") && !is_runtime_file(file)
-}
-
-/// Returns the tool that imports archives into the runtime at `socket`, unless that is containerd.
-fn other_loader(socket: &str) -> Option<&'static str> {
-    match socket.rsplit('/').next() {
-        Some("crio.sock") => Some("podman"),
-        Some("cri-dockerd.sock") => Some("docker"),
-        _ => None,
-    }
 }
 
 /// Returns the image names in the `index.json` of an OCI layout.
@@ -223,12 +213,8 @@ impl Upgrade<'_> {
             let removed = self.host.remove_image(socket, image).await;
             removed.map_err(|error| failed(Cause::ContainerRuntime, format!("cannot remove {image}: {error}")))?;
         }
-        if other_loader(socket).is_none() {
-            // The lease of the interrupted import would keep its layers for a day.
-            for lease in self.ctr(socket, &["leases", "list", "--quiet", TEMPORARY_LEASES]).await? {
-                self.ctr(socket, &["leases", "delete", "--sync", "--", &lease]).await?;
-            }
-        }
+        let discarded = self.kubeadm.image_pulls().await.discard_unfinished().await;
+        discarded.map_err(|why| failed(Cause::ContainerRuntime, why))?;
         Installed::update(self.host, |installed| installed.unflushed.clear())
     }
 

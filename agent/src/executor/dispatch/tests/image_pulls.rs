@@ -61,6 +61,20 @@ async fn existing_images_are_kept_after_a_reboot_if_the_runtime_was_unreachable_
     assert_eq!(host.images("").await.unwrap(), [PRELOADED]);
 }
 
+#[tokio::test]
+async fn layers_of_an_unfinished_pull_are_discarded_only_after_a_reboot() {
+    for (next_boot, deletions) in [("", 0), ("second", 1)] {
+        let answers = vec![("ctr --address  --namespace=k8s.io leases list", 0, vec!["pull-1".to_owned()])];
+        let host = Arc::new(FakeHost { images: Mutex::new(Some(Vec::new())), answers, ..FakeHost::default() });
+        let kubeadm = Kubeadm::new(host.clone());
+        kubeadm.image_pulls().await.begin(|_| true, &reporter()).await;
+        host.write_atomic("/proc/sys/kernel/random/boot_id", 0, next_boot.as_bytes()).unwrap();
+        kubeadm.image_pulls().await.begin(|_| true, &reporter()).await;
+        let calls = host.calls();
+        assert_eq!(calls.iter().filter(|it| it.ends_with("leases delete --sync -- pull-1")).count(), deletions);
+    }
+}
+
 /// Returns a waiting machine that has [`PRELOADED`], and whose cluster's manifests have `images`.
 fn waiting_machine(images: &[&str]) -> (Arc<FakeHost>, Kubeadm) {
     let listed = [PULLED, "k8s/coredns:1", PRELOADED].map(str::to_owned).to_vec();

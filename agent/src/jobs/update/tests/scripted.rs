@@ -398,6 +398,7 @@ impl World {
             }
             ("curl", [.., "--head", _]) => return Ok("HTTP/1.1 200 OK\nContent-Length: 104857600".to_owned()),
             ("curl", [.., to, _, url]) => self.write(to, url.rsplit('/').next().unwrap()),
+            ("ctr", [_, _, _, "leases", ..]) => {}
             ("ctr", [.., archive]) => {
                 let image = format!("r/{}", self.file(archive));
                 self.foreign_images.remove(&image);
