@@ -10,9 +10,9 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::Upgrade;
+use super::binaries::is_runtime_file;
 use super::checkpoint::STAGE;
 use super::installed::Installed;
-use super::runtime::is_runtime_file;
 use crate::clients::api;
 use crate::host::ImageState;
 use crate::host::boot::boot_id;

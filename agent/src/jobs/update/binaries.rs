@@ -3,12 +3,11 @@
 //! staging directory until a job installs them.
 
 use muster_cluster::Cause;
-use muster_cluster::artifact::FROM_SERVERS;
+use muster_cluster::artifact::{CNI_PLUGINS, CONTAINERD, CRICTL, FROM_SERVERS, RUNC};
 use muster_cluster::maintenance::upgrade::NamedFile;
 
 use super::Upgrade;
 use super::checkpoint::STAGE;
-use super::runtime::is_runtime_file;
 use crate::host::EntryKind;
 use crate::host::commands::first_line;
 use crate::jobs::artifact::download_limit::{ARCHIVE_BYTES_MAX, PROGRAM_BYTES_MAX, limited};
@@ -60,6 +59,11 @@ fn matches_architecture(file: &NamedFile) -> bool {
     file.architecture.is_empty()
         || file.architecture == own
         || [("x86_64", "amd64"), ("aarch64", "arm64")].contains(&(own, file.architecture.as_str()))
+}
+
+/// Checks whether `file` holds binaries of the runtime.
+pub(super) fn is_runtime_file(file: &NamedFile) -> bool {
+    [CONTAINERD, RUNC, CNI_PLUGINS, CRICTL].iter().any(|name| file.provides(name))
 }
 
 impl Upgrade<'_> {

@@ -12,9 +12,8 @@ use tokio::time::timeout;
 
 use super::Upgrade;
 use super::archives::is_archive;
-use super::binaries::{self, Program};
+use super::binaries::{self, Program, is_runtime_file};
 use super::checkpoint::STAGE;
-use super::runtime::is_runtime_file;
 use crate::jobs::artifact::download_limit::{MIB, reserved_bytes};
 use crate::jobs::preflight::unreachable_registry;
 use crate::jobs::{done, failed, map_failure_message};

@@ -131,11 +131,6 @@ fn previous(path: &str) -> String {
     format!("{PREVIOUS}/{}", file_name(path))
 }
 
-/// Checks whether `file` holds binaries of the runtime.
-pub(super) fn is_runtime_file(file: &NamedFile) -> bool {
-    COMPONENTS.iter().any(|component| file.provides(component.file))
-}
-
 impl Upgrade<'_> {
     /// Determines which runtime the machine has, and whether the agent may replace it.
     pub(super) async fn runtime(&self) -> Runtime {

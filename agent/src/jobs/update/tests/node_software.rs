@@ -375,7 +375,7 @@ async fn update_check_uses_the_declared_sizes_of_files_on_the_servers() {
     execute(&host, JobKind::CheckUpdate, &target).await.unwrap();
     host.world().disk_bytes = Some(100 << 20);
     let failure = execute(&host, JobKind::CheckUpdate, &target).await.unwrap_err();
-    assert!(failure.message.contains("need 180 MiB free") && calls(&host, &["curl"]).is_empty(), "{failure:?}");
+    assert!(failure.message.contains("need 170 MiB free") && calls(&host, &["curl"]).is_empty(), "{failure:?}");
 }
 
 #[test]
