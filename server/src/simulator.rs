@@ -106,8 +106,9 @@ struct Inner {
     server: Server,
     id: ClusterId,
     is_anonymous: bool,
-    /// The Nodes that were patched, by name.
-    patched: Mutex<BTreeMap<String, Value>>,
+    /// The Nodes that were patched, by name. They are JSON text, because a `Value` allocates room for 11
+    /// fields in each object.
+    patched: Mutex<BTreeMap<String, String>>,
     /// The signatures in `cluster-info`, by token ID.
     signatures: Mutex<BTreeMap<String, String>>,
     /// The API paths of objects that clients have deleted, and that the simulator must no longer
@@ -278,7 +279,8 @@ impl Simulator {
     }
 
     fn node(&self, name: &str, is_ready: bool) -> Value {
-        let mut node = self.0.patched.lock().get(name).cloned().unwrap_or_default();
+        let patched = self.0.patched.lock().get(name).and_then(|it| serde_json::from_str::<Value>(it).ok());
+        let mut node = patched.unwrap_or_default();
         let conditions = [json!({ "type": "Ready", "status": if is_ready { "True" } else { "False" } })];
         let metadata = json!({ "name": name, "resourceVersion": "1" });
         json_patch::merge(&mut node, &json!({ "metadata": metadata, "status": { "conditions": conditions } }));
@@ -315,7 +317,7 @@ impl Simulator {
         for patch in initial.iter().chain(patch) {
             json_patch::merge(&mut node, patch);
         }
-        self.0.patched.lock().extend(patch.map(|_| (name.to_owned(), node.clone())));
+        self.0.patched.lock().extend(patch.map(|_| (name.to_owned(), node.to_string())));
         (200, node)
     }
 

@@ -3,6 +3,7 @@
 
 use std::{pin::Pin, time::Duration};
 
+use futures_util::TryStreamExt as _;
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tokio_util::sync::CancellationToken;
@@ -24,13 +25,14 @@ pub(crate) type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>>
 
 /// The sending half of a response stream.
 pub(crate) struct StreamSender<T> {
-    out: mpsc::Sender<Result<T, Status>>,
+    /// Items are boxed, because the channel allocates room for 32 at a time.
+    out: mpsc::Sender<Result<Box<T>, Status>>,
 }
 
 impl<T: Send + 'static> StreamSender<T> {
     /// Sends one item, waiting for room in the queue.
     pub(crate) async fn send(&self, item: T) -> Result<(), Status> {
-        self.out.send(Ok(item)).await.map_err(|_| Status::cancelled("the client disconnected"))
+        self.out.send(Ok(Box::new(item))).await.map_err(|_| Status::cancelled("the client disconnected"))
     }
 
     /// Sends one item, or returns a `TooSlow` error if the queue stays full for
@@ -80,7 +82,8 @@ where
 {
     let (out, stream) = mpsc::channel(capacity);
     let (reader, stopping) = (out.clone(), stopping.clone());
-    let feed = feed(StreamSender { out });
+    // Otherwise each of the nested futures below would reserve room for it.
+    let feed = Box::pin(feed(StreamSender { out }));
     tokio::spawn(async move {
         let feed = async {
             // The producer's memory is freed before this waits for a slow client.
@@ -95,7 +98,7 @@ where
             () = feed => {}
         }
     });
-    Response::new(Box::pin(ReceiverStream::new(stream)))
+    Response::new(Box::pin(ReceiverStream::new(stream).map_ok(|item: Box<T>| *item)))
 }
 
 #[cfg(test)]

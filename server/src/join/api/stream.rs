@@ -60,9 +60,9 @@ pub(super) struct NodeStream {
 impl NodeStream {
     /// Confirms the agent's identity and records its connection. Both happen in a single Raft
     /// command, so a mass reconnect costs only one command per agent.
-    async fn attach(&self, hello: Hello) -> Result<(), Status> {
+    async fn attach(&self, hello: Box<Hello>) -> Result<(), Status> {
         safety::check_position(self, &hello.log_position).await?;
-        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(hello)? };
+        let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(*hello)? };
         self.server.store.propose(command).await.map_err(|error| super::identity_status(error.into()))?;
         // Recording the hello may have detected a copied key and locked the node.
         let locked = self.server.store.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
@@ -123,7 +123,7 @@ pub(super) async fn run(
     from_agent: Streaming<AgentMessage>,
     attached_tx: AttachResultSender,
 ) {
-    let attached = Box::pin(stream.attach(*hello)).await;
+    let attached = Box::pin(stream.attach(hello)).await;
     let is_attached = attached.is_ok();
     let is_delivered = attached_tx.send(attached).is_ok();
     let mut how = StreamEnd::Unseen;

@@ -173,18 +173,19 @@ pub(super) fn digest(item: &Item) -> [u8; 32] {
         (server.index, server.last_contact_age_ms, server.clock_offset_ms) = (None, None, None)
     };
     let mut bytes = Vec::new();
-    match item.clone() {
-        Item::Server(mut server) => {
+    match item {
+        Item::Server(server) => {
+            let mut server = server.clone();
             steady(&mut server);
-            Item::Server(server)
+            Item::Server(server).encode(&mut bytes);
         }
-        Item::Status(mut status) => {
+        Item::Status(status) => {
+            let mut status = status.clone();
             status.servers.iter_mut().for_each(steady);
             (status.server_time, status.applied_index) = (None, 0);
-            Item::Status(status)
+            Item::Status(status).encode(&mut bytes);
         }
-        other => other,
+        other => other.encode(&mut bytes),
     }
-    .encode(&mut bytes);
     Sha256::digest(bytes).into()
 }
