@@ -69,7 +69,8 @@ struct Planning {
 fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) -> Duration {
     let for_nodes = PAUSE_PER_NODE.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX));
     let pause = if found_work { for_nodes / 2 } else { (2 * before).min(IDLE_PAUSE_MAX + for_nodes) };
-    pause.max(PAUSE_MIN).max(took * PAUSE_FACTOR)
+    // A pass also takes long if the process was stalled, and that must not multiply the stall.
+    pause.max(PAUSE_MIN).max((took * PAUSE_FACTOR).min(TICK))
 }
 
 /// Plans the `due` clusters and executes the resulting actions. If all are due, the periodic checks,
@@ -167,6 +168,7 @@ mod tests {
         assert_eq!(pauses.take(5).map(|pause| pause.as_millis()).collect::<Vec<_>>(), [5, 10, 20, 40, 40]);
         assert_eq!(next_pause(IDLE_PAUSE_MAX, Planning { found_work: true, ..idle }), PAUSE_MIN);
         assert_eq!(next_pause(TICK, Planning { nodes: 10_000, ..idle }), Duration::from_millis(240));
-        assert_eq!(next_pause(PAUSE_MIN, Planning { took: TICK, ..idle }), TICK * PAUSE_FACTOR);
+        assert_eq!(next_pause(PAUSE_MIN, Planning { took: PAUSE_MIN, ..idle }), PAUSE_MIN * PAUSE_FACTOR);
+        assert_eq!(next_pause(PAUSE_MIN, Planning { took: TICK * 30, ..idle }), TICK);
     }
 }
