@@ -16,6 +16,7 @@ use std::{
 
 use axum::body::Body;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use futures_util::StreamExt as _;
 use http::{Method, Request, Response};
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use muster_cluster::maintenance::drain::CORDONED_BY;
@@ -28,10 +29,11 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::kubernetes::{error::LinkError, http_calls::text, is_cluster_or_node_change};
+use crate::kubernetes::{error::LinkError, http_calls::text};
 use crate::{
     clusters::manifests,
     context::{ClusterSimulator, Server, SimulatedApi},
+    telemetry::metrics::simulator_cpu,
 };
 use muster_kubeadm::controller_rbac;
 
@@ -46,12 +48,18 @@ pub struct Clusters;
 impl ClusterSimulator for Clusters {
     fn api(&self, server: &Server, cluster: &ClusterId, is_anonymous: bool) -> SimulatedApi {
         let simulator = Simulator::new(server, cluster, is_anonymous);
-        Arc::new(move |node_name, request| Ok(simulator.serve(node_name, request)?))
+        Arc::new(move |node_name, request| Ok(simulator_cpu(|| simulator.serve(node_name, request))?))
     }
 
     fn etcd_report(&self, state: &State, cluster: &Cluster) -> EtcdReport {
-        etcd_report(state, cluster)
+        simulator_cpu(|| etcd_report(state, cluster))
     }
+}
+
+/// Counts the CPU time that it takes to produce a streamed `body` as the simulator's.
+fn metered(body: Body) -> Body {
+    let mut data = body.into_data_stream();
+    Body::from_stream(futures_util::stream::poll_fn(move |context| simulator_cpu(|| data.poll_next_unpin(context))))
 }
 
 fn planes<'a>(state: &'a State, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> {
@@ -98,8 +106,9 @@ struct Inner {
     server: Server,
     id: ClusterId,
     is_anonymous: bool,
-    /// The Nodes that were patched, by name.
-    patched: Mutex<BTreeMap<String, Value>>,
+    /// The Nodes that were patched, by name. They are JSON text, because a `Value` allocates room for 11
+    /// fields in each object.
+    patched: Mutex<BTreeMap<String, String>>,
     /// The signatures in `cluster-info`, by token ID.
     signatures: Mutex<BTreeMap<String, String>>,
     /// The API paths of objects that clients have deleted, and that the simulator must no longer
@@ -129,7 +138,11 @@ impl Simulator {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
         if query.contains("watch=true") {
             let pending_body = || Body::from_stream(futures_util::stream::pending::<Result<String, Infallible>>());
-            return Ok(Response::new(if path == "/api/v1/nodes" { self.watch_nodes() } else { pending_body() }));
+            return Ok(Response::new(if path == "/api/v1/nodes" {
+                metered(self.watch_nodes())
+            } else {
+                pending_body()
+            }));
         }
         // `clock_ms` reads the state, so it must not be called inside another read.
         let now_ms = self.0.server.store.clock_ms();
@@ -266,7 +279,8 @@ impl Simulator {
     }
 
     fn node(&self, name: &str, is_ready: bool) -> Value {
-        let mut node = self.0.patched.lock().get(name).cloned().unwrap_or_default();
+        let patched = self.0.patched.lock().get(name).and_then(|it| serde_json::from_str::<Value>(it).ok());
+        let mut node = patched.unwrap_or_default();
         let conditions = [json!({ "type": "Ready", "status": if is_ready { "True" } else { "False" } })];
         let metadata = json!({ "name": name, "resourceVersion": "1" });
         json_patch::merge(&mut node, &json!({ "metadata": metadata, "status": { "conditions": conditions } }));
@@ -303,12 +317,12 @@ impl Simulator {
         for patch in initial.iter().chain(patch) {
             json_patch::merge(&mut node, patch);
         }
-        self.0.patched.lock().extend(patch.map(|_| (name.to_owned(), node.clone())));
+        self.0.patched.lock().extend(patch.map(|_| (name.to_owned(), node.to_string())));
         (200, node)
     }
 
     fn watch_nodes(&self) -> Body {
-        let start = (self.clone(), self.0.server.store.watch(is_cluster_or_node_change), BTreeMap::new());
+        let start = (self.clone(), self.0.server.store.watch_cluster(&self.0.id), BTreeMap::new());
         Body::from_stream(futures_util::stream::unfold(start, |(simulator, mut watch, sent)| async move {
             loop {
                 let Inner { server, id, .. } = &*simulator.0;

@@ -58,7 +58,7 @@ const COMPONENTS: &[(&str, &str)] = &[
     // `kube`. `peers` and `sessions`: claims an agent's tunnel from the server that holds it.
     ("kubernetes", "clock kubeadm store features peers pki sessions"),
     // Only `app` refers to it, and passes it to the others as a trait object.
-    ("simulator", "features kubeadm kubernetes"),
+    ("simulator", "features kubeadm kubernetes telemetry"),
     // The logic of all features, and the `context` that they share.
     ("features", "audit backup clock destination history kubeadm store peers pki releases seal sessions sign_in"),
     // Infrastructure.
@@ -116,6 +116,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
     ("server/src/app/listeners.rs", "puts tonic's services on listeners"),
     ("server/cli/src/", "a client of admin/v1 that shows its messages"),
+    ("server/verdict/src/", "finds problems in the messages of admin/v1"),
     ("server/src/server_join", "a client of enrolment/v1"),
     ("server/src/demo", "a client of admin/v1, like the command line"),
     ("server/src/enrolment/signing.rs", "a payload is encoded before it is sealed"),

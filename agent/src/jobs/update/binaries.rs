@@ -3,7 +3,7 @@
 //! staging directory until a job installs them.
 
 use muster_cluster::Cause;
-use muster_cluster::artifact::FROM_SERVERS;
+use muster_cluster::artifact::{CNI_PLUGINS, CONTAINERD, CRICTL, FROM_SERVERS, RUNC};
 use muster_cluster::maintenance::upgrade::NamedFile;
 
 use super::Upgrade;
@@ -61,6 +61,11 @@ fn matches_architecture(file: &NamedFile) -> bool {
         || [("x86_64", "amd64"), ("aarch64", "arm64")].contains(&(own, file.architecture.as_str()))
 }
 
+/// Checks whether `file` holds binaries of the runtime.
+pub(super) fn is_runtime_file(file: &NamedFile) -> bool {
+    [CONTAINERD, RUNC, CNI_PLUGINS, CRICTL].iter().any(|name| file.provides(name))
+}
+
 impl Upgrade<'_> {
     /// Returns the user-provided files that match this machine's architecture and role.
     pub(super) fn files(&self) -> impl Iterator<Item = &NamedFile> {
@@ -82,9 +87,10 @@ impl Upgrade<'_> {
             let message = format!("there is no bundle {version} for {architecture}: run `muster bundle upload`");
             return Err(failed(Cause::InvalidConfiguration, message));
         }
-        let is_needed = self.files().any(|file| file.name.ends_with(".tar.gz"));
-        match ["tar", "gzip"].into_iter().find(|tool| is_needed && !self.host.has_program(tool)) {
-            Some(tool) => {
+        let has = |part: &str| self.files().any(|file| is_runtime_file(file) && file.name.contains(part));
+        let tools = [("tar", has(".tar")), ("gzip", has(".gz"))];
+        match tools.into_iter().find(|(tool, is_needed)| *is_needed && !self.host.has_program(tool)) {
+            Some((tool, _)) => {
                 let message = format!("the agent needs {tool} to unpack the runtime: install the package {tool}");
                 Err(failed(Cause::PreflightFailed, message))
             }
@@ -124,11 +130,13 @@ impl Upgrade<'_> {
     }
 
     /// Returns the binaries among `programs` that are not at the target version yet. Omits kubectl
-    /// if it cannot be downloaded, or if an upgrade finds it not installed.
+    /// if it cannot be downloaded, or if an upgrade or a worker's installation from a bundle finds it
+    /// not installed.
     pub(super) async fn outdated(&self, programs: &[Program]) -> Vec<Program> {
+        let adds_kubectl = self.is_install() && (self.target.control_plane || !self.uses_bundle());
         let mut outdated = Vec::new();
         for program in programs.iter().copied() {
-            let is_unused = program == KUBECTL && !self.is_install() && !self.host.has_program(KUBECTL.name);
+            let is_unused = program == KUBECTL && !adds_kubectl && !self.host.has_program(KUBECTL.name);
             // The packages also provide the kubelet's unit and the CNI plugins.
             let lacks_package = self.is_install() && !self.uses_files() && self.installer_of(program).await.is_none();
             if is_unused || (!lacks_package && self.is_installed(program).await) {

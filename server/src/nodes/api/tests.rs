@@ -86,3 +86,12 @@ fn error_for_an_invalid_filter_names_the_invalid_field() {
     assert!(refusal("", "other", 0).contains("no cluster"));
     assert!(refusal("", "", 99).starts_with("phase: "));
 }
+
+#[test]
+fn request_about_one_cluster_does_not_visit_the_nodes_of_another() {
+    let state = mk_three();
+    for (cluster, visited) in [(CLUSTER, vec![A, B, C]), ("other", vec![C])] {
+        let filter = Filter { cluster: Some(cluster.into()), ..Filter::everything() };
+        assert_eq!(filter.candidates(&state).iter().map(|node| node.id.as_str()).collect::<Vec<_>>(), visited);
+    }
+}

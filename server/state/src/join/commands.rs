@@ -172,7 +172,6 @@ impl AdvanceTokens {
                 }
             }),
         }
-        state.changes.push(Change::Other);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
@@ -219,7 +218,6 @@ impl CompareTokens {
             state.event(differs.is_some(), reason, text, Some(self.cluster.clone()), owner.clone());
             discard_unusable_token(state, owner.as_ref(), &id, context);
         }
-        state.changes.push(Change::Other);
         state.refresh_cluster(&self.cluster);
         Ok(())
     }
@@ -361,9 +359,9 @@ impl IssueKubeletCertificate {
         if issued as usize >= limits::KUBELET_CERTIFICATES_MAX {
             return Err(Refusal::full(msg::kubelet_certificates_per_attempt(), limits::KUBELET_CERTIFICATES_MAX));
         }
-        let id = token.id.clone();
+        let (id, cluster) = (token.id.clone(), token.cluster.clone());
         state.bootstrap_tokens.entry(id).and_modify(|token| token.kubelet_certificates = Some(issued + 1));
-        state.changes.push(crate::Change::Other);
+        state.changes.push(Change::InCluster(cluster));
         Ok(name)
     }
 }
@@ -427,8 +425,9 @@ impl MintBootstrapToken {
             kubelet_certificates: None,
             requests: Vec::new(),
         };
+        state.index.bootstrap_tokens.add(&token.cluster, &token.id);
+        state.changes.push(Change::InCluster(token.cluster.clone()));
         state.bootstrap_tokens.insert(self.id, token);
-        state.changes.push(Change::Other);
         Ok(())
     }
 
@@ -448,9 +447,9 @@ impl MintBootstrapToken {
 /// Revokes earlier join commands for the node name. With two valid tokens, two machines could get
 /// certificates for the same name.
 fn revoke_join_commands_for(state: &mut State, cluster: &ClusterId, name: &NodeName) {
-    let earlier = state.bootstrap_tokens.values().filter(|token| {
-        token.cluster == *cluster && token.purpose.join_command_name() == Some(name) && token.state.is_wanted()
-    });
+    let earlier = state
+        .bootstrap_tokens_of(cluster)
+        .filter(|token| token.purpose.join_command_name() == Some(name) && token.state.is_wanted());
     let earlier: Vec<TokenId> = earlier.map(|token| token.id.clone()).collect();
     earlier.iter().for_each(|id| state.revoke_bootstrap_token(id));
 }

@@ -1,5 +1,7 @@
 //! Builds the maintenance planner's input from the records of a cluster and its nodes.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::{
     JobKinds,
     enums::Reboot,
@@ -32,6 +34,18 @@ const REBOOT_INTERVAL_MIN_MS: u64 = 12 * 3_600_000;
 
 fn jobs<const N: usize>(all: [(JobKind, bool); N]) -> JobKinds {
     all.into_iter().filter_map(|(kind, is_needed)| is_needed.then_some(kind)).collect()
+}
+
+/// Marks the workers that are like an earlier one in what only the new kubelet and runtime can check.
+fn allow_late_downloads(nodes: &[&Node], machines: &mut [Machine]) {
+    let mut seen = BTreeSet::new();
+    for (node, machine) in nodes.iter().zip(machines) {
+        let downloads = machine.needs.contains(JobKind::UpdateKubelet) && !node.upgrades_by_reboot();
+        let is_eligible = downloads && !machine.is_control_plane() && machine.agent == Agent::Ready;
+        let Some(report) = node.preflight.as_ref().filter(|_| is_eligible) else { continue };
+        let software = [&report.kubelet_version, &report.kubelet_flags_digest, &report.container_runtime];
+        machine.may_download_late = !seen.insert((machine.pool, &node.facts.architecture, &report.kernel, software));
+    }
 }
 
 impl ClusterMaintenance {
@@ -93,13 +107,15 @@ impl Node {
         let lacks = |kind| !self.has_done(upgrade, kind);
         // During the node's cycle, the new kubelet may be installed but not running yet.
         let is_in_cycle = self.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
-        let was_there = self.runs_at_least(version) && lacks(JobKind::PrepareUpdate) && !is_in_cycle;
+        let lacks_images = lacks(JobKind::PrepareImages) && lacks(JobKind::PrepareUpdate);
+        let was_there = self.runs_at_least(version) && lacks_images && !is_in_cycle;
         if is_left_out || was_there || self.runs_later_than(version) || !lacks(JobKind::UpdateKubelet) {
             return JobKinds::default();
         }
         let is_old_member = |name: &String| self.placement().is_some_and(|place| place.name.as_str() == name);
         let is_old = self.is_control_plane() && upgrade.old_members.iter().any(is_old_member);
         jobs([
+            (JobKind::PrepareImages, !is_diskless && lacks_images),
             (JobKind::PrepareUpdate, !is_diskless && lacks(JobKind::PrepareUpdate)),
             (JobKind::UpgradeEtcd, is_old && lacks(JobKind::UpgradeEtcd)),
             (JobKind::UpdateControlPlane, self.is_control_plane() && lacks(JobKind::UpdateControlPlane)),
@@ -230,8 +246,11 @@ impl State {
 
     pub(super) fn view_of(&self, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> View {
         let (record, needs) = (&cluster.maintenance, cluster.needs());
-        let machines: Vec<Machine> =
+        let mut machines: Vec<Machine> =
             nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
+        if record.running().is_some_and(|it| it.generation().is_none()) {
+            allow_late_downloads(nodes, &mut machines);
+        }
         let pools = self.pool_usage(cluster).into_iter().zip(&cluster.spec.pools);
         let of_cluster = [Rule::Restore, Rule::DataChanged, Rule::Pause, Rule::Window];
         View {
@@ -329,6 +348,7 @@ impl State {
                 Some(_) | None => UpdateResult::None,
             },
             needs_key_check: cluster.needs_key_check(node, now_ms),
+            may_download_late: false,
             request: cluster.request_of(node, now_ms),
             cycle: self.cycle_view(cluster, node, now_ms),
             task: self.task(node, now_ms),

@@ -100,7 +100,6 @@ async fn bundle_is_installed_once_on_a_stock_machine() {
     for (path, part) in [
         ("/usr/bin/kubeadm", NEW),
         ("/usr/local/bin/kubelet", NEW),
-        ("/usr/local/bin/kubectl", NEW),
         ("/usr/local/bin/containerd-shim-runc-v2", "2.1"),
         ("/usr/local/bin/runc", "runc1"),
         ("/usr/local/bin/crictl", "crictl1"),
@@ -128,6 +127,21 @@ async fn bundle_is_installed_once_on_a_stock_machine() {
     execute(&host, InstallSoftware, &target).await.unwrap();
     assert!(host.exists("/opt/cni/bin/bridge") && host.world().images.contains("r/flannel:1"));
     assert_eq!((pinned(&host).as_str(), calls(&host, &["restart"]).len()), ("r/flannel:1 r/pause:3", 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_control_plane_gets_kubectl_and_decompressed_archives_need_no_gzip() {
+    for control_plane in [false, true] {
+        let (host, mut target) = (mk_stock_machine(), Target { control_plane, ..mk_bundle(NEW, "2.1") });
+        for file in &mut target.files {
+            file.name = file.name.replace(".gz", "");
+        }
+        host.world().files.remove("/usr/bin/gzip");
+        execute(&host, InstallSoftware, &target).await.unwrap();
+        assert_eq!(host.exists("/usr/local/bin/kubectl"), control_plane);
+        assert_eq!((running_containerd(&host).as_deref(), calls(&host, &["-xzf"]).len()), (Some("2.1"), 0));
+        assert_eq!(pinned(&host), "r/flannel:1 r/pause:3");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -272,8 +286,27 @@ async fn upgrade_keeps_an_edited_configuration_and_its_sandbox_image_and_does_no
 async fn upgrade_is_refused_if_a_restart_of_containerd_would_kill_containers() {
     let host = mk_joined_worker(&mk_bundle(OLD, "1.7")).await;
     host.world().stock().kill_mode = "control-group";
-    let failure = execute(&host, PrepareUpdate, &mk_bundle(NEW, "2.1")).await.unwrap_err();
-    assert!(failure.message.contains("set KillMode=process"), "{failure:?}");
+    for kind in [JobKind::PrepareImages, PrepareUpdate] {
+        let failure = execute(&host, kind, &mk_bundle(NEW, "2.1")).await.unwrap_err();
+        assert!(failure.message.contains("set KillMode=process"), "{failure:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn images_are_prepared_without_the_kubelet_and_the_runtime_unless_its_configuration_is_edited() {
+    for edit in ["", "# edited\n"] {
+        let (host, target) = (mk_joined_worker(&mk_bundle(OLD, "1.7")).await, mk_bundle(NEW, "2.1"));
+        let config = host.world().file(CONFIG) + edit;
+        host.world().write(CONFIG, &config);
+        execute(&host, JobKind::PrepareImages, &target).await.unwrap();
+        assert!(pinned(&host).contains("r/pause:3"));
+        let is_staged = |name: &str| {
+            host.world().files.keys().any(|path| path.starts_with(checkpoint::STAGE) && path.ends_with(name))
+        };
+        assert_eq!(["/kubelet", "/containerd"].map(is_staged), [!edit.is_empty(); 2]);
+        execute(&host, PrepareUpdate, &target).await.unwrap();
+        assert_eq!((["/kubelet", "/containerd"].map(is_staged), calls(&host, &["import"]).len()), ([true; 2], 1));
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -342,5 +375,15 @@ async fn update_check_uses_the_declared_sizes_of_files_on_the_servers() {
     execute(&host, JobKind::CheckUpdate, &target).await.unwrap();
     host.world().disk_bytes = Some(100 << 20);
     let failure = execute(&host, JobKind::CheckUpdate, &target).await.unwrap_err();
-    assert!(failure.message.contains("need 180 MiB free") && calls(&host, &["curl"]).is_empty(), "{failure:?}");
+    assert!(failure.message.contains("need 170 MiB free") && calls(&host, &["curl"]).is_empty(), "{failure:?}");
+}
+
+#[test]
+fn digest_of_the_kubelet_flags_depends_only_on_their_names() {
+    let [first, second, other] = ["--node-ip=a", "--node-ip=b", "--node-ip=a --gone"].map(|flags| {
+        let host = mk_stock_machine();
+        host.world().write("/etc/default/kubelet", &format!("KUBELET_EXTRA_ARGS={flags}"));
+        crate::jobs::kubeadm::change_detection::kubelet_flags_digest(&*host)
+    });
+    assert!(first == second && first != other);
 }

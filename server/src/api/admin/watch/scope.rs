@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use muster_proto::admin::v1::{Kind, ListNodesRequest, Server as ServerView, WatchRequest, put::Item};
 use muster_state::{
     Change, ClusterId, State,
+    configuration::Digests,
     record::{UserRole, UserScope},
 };
 use sha2::{Digest as _, Sha256};
@@ -49,6 +50,7 @@ impl Scope {
         }
         kinds.retain(|kind| request.kinds.is_empty() || request.kinds.contains(&(*kind).into()));
         kinds.retain(|kind| within.is_fleet() || !matches!(kind, Kind::Server | Kind::User));
+        kinds.retain(|kind| request.cluster.is_empty() || *kind != Kind::Verdict);
         server.store.read(|state| {
             let cluster = (!request.cluster.is_empty()).then(|| resolve::cluster(state, "cluster", &request.cluster));
             let cluster = cluster.transpose()?.map(|cluster| (cluster.id.clone(), cluster.spec.name.clone()));
@@ -69,10 +71,16 @@ impl Scope {
             }
             Change::Server(id) => vec![(Kind::Server, id.to_string())],
             Change::TokenGone(id) => vec![(Kind::Token, id.to_string())],
-            Change::Cluster(_) | Change::Event(_) | Change::Fleet | Change::Other => Vec::new(),
+            Change::Cluster(_) | Change::InCluster(_) | Change::Event(_) | Change::Fleet | Change::Other => Vec::new(),
         };
         named.retain(|(kind, _)| self.kinds.contains(kind));
         named
+    }
+
+    /// Returns the cluster if the watch covers nothing but that cluster and its nodes.
+    pub(super) fn only_cluster(&self) -> Option<&ClusterId> {
+        let (id, _) = self.cluster.as_ref()?;
+        self.kinds.iter().all(|kind| matches!(kind, Kind::Node | Kind::Cluster)).then_some(id)
     }
 
     /// Checks whether the caller is limited to some clusters.
@@ -91,15 +99,15 @@ impl Scope {
             let clusters = state.clusters.keys().filter(|id| self.includes_cluster(id));
             match kind {
                 Kind::Node => {
-                    let nodes = state.nodes.values().filter(|node| all || nodes::wire::depends_on_others(node));
-                    to_strings(nodes.map(|node| &node.id))
+                    let nodes = self.nodes.candidates(state).into_iter();
+                    to_strings(nodes.filter(|node| all || nodes::wire::depends_on_others(node)).map(|node| &node.id))
                 }
                 Kind::Cluster => to_strings(clusters),
                 Kind::Token => to_strings(tokens::ids(state, self.cluster.as_ref().map(|(id, _)| id), &self.within)),
                 Kind::Lock => clusters.flat_map(locks).collect(),
                 Kind::Server => to_strings(state.servers.keys().chain(seen.members.keys())),
                 Kind::User => to_strings(state.users.keys()),
-                Kind::Status => vec![String::new()],
+                Kind::Status | Kind::Verdict => vec![String::new()],
                 Kind::Unspecified => Vec::new(),
             }
         })
@@ -107,10 +115,16 @@ impl Scope {
 
     /// Reads one object from the replicated state and converts it to its protobuf message. Returns
     /// `None` if the object no longer exists or does not match the watch's filters.
-    pub(super) fn view(&self, kind: Kind, id: &str, (seen, stale): &Group) -> Option<Item> {
+    pub(super) async fn view(
+        &self,
+        kind: Kind,
+        id: &str,
+        (seen, stale): &Group,
+        digests: &mut Digests,
+    ) -> Option<Item> {
         let (server, store) = (&self.server, &self.server.store);
         match kind {
-            Kind::Node => self.nodes.view(server, &id.into()).map(Item::Node),
+            Kind::Node => self.nodes.view_with(server, &id.into(), nodes::wire::render_with, digests).map(Item::Node),
             Kind::Cluster => clusters::wire::read(store, &ClusterId::from(id)).ok().map(Item::Cluster),
             Kind::Token => tokens::find(server, &id.into()).map(Item::Token),
             Kind::Lock => store.read(|state| lock(state, id)),
@@ -125,6 +139,11 @@ impl Scope {
             Kind::Status => {
                 let cluster = self.cluster.as_ref().map_or("", |(_, name)| name);
                 Some(Item::Status(fleet::api::render(server, (seen, *stale), cluster, (self.role, &self.within))))
+            }
+            Kind::Verdict => {
+                let access = (self.role, &self.within);
+                let status = fleet::api::render(server, (seen, *stale), "", access);
+                Some(Item::Verdict(fleet::api::verdict::evaluate(server, &status, access).await))
             }
             Kind::Unspecified => None,
         }
@@ -154,18 +173,19 @@ pub(super) fn digest(item: &Item) -> [u8; 32] {
         (server.index, server.last_contact_age_ms, server.clock_offset_ms) = (None, None, None)
     };
     let mut bytes = Vec::new();
-    match item.clone() {
-        Item::Server(mut server) => {
+    match item {
+        Item::Server(server) => {
+            let mut server = server.clone();
             steady(&mut server);
-            Item::Server(server)
+            Item::Server(server).encode(&mut bytes);
         }
-        Item::Status(mut status) => {
+        Item::Status(status) => {
+            let mut status = status.clone();
             status.servers.iter_mut().for_each(steady);
             (status.server_time, status.applied_index) = (None, 0);
-            Item::Status(status)
+            Item::Status(status).encode(&mut bytes);
         }
-        other => other,
+        other => other.encode(&mut bytes),
     }
-    .encode(&mut bytes);
     Sha256::digest(bytes).into()
 }

@@ -33,6 +33,7 @@ pub(super) struct Cluster {
 pub(super) struct Machine {
     pub(super) control_plane: bool,
     pub(super) diskless: bool,
+    pub(super) may_download_late: bool,
     pub(super) able: bool,
     pub(super) down: bool,
     pub(super) has_blocking_peer: bool,
@@ -61,6 +62,7 @@ pub(super) struct Machine {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Needs {
+    pub(super) images: bool,
     pub(super) fetch: bool,
     pub(super) etcd: bool,
     pub(super) control_plane: bool,
@@ -129,6 +131,7 @@ impl Cluster {
             (it.down || it.cycle.is_some(), Availability::Unavailable),
         ];
         let needs = [
+            (it.needs.images, JobKind::PrepareImages),
             (it.needs.fetch, JobKind::PrepareUpdate),
             (it.needs.etcd, JobKind::UpgradeEtcd),
             (it.needs.control_plane, JobKind::UpdateControlPlane),
@@ -155,6 +158,7 @@ impl Cluster {
             pool: it.pool,
             role: if it.control_plane { Role::ControlPlane } else { Role::Worker },
             needs_key_check: false,
+            may_download_late: it.may_download_late && it.able,
             task: None,
             recovery: None,
         }
