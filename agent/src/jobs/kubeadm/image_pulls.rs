@@ -90,20 +90,24 @@ impl ImagePulls<'_> {
         reporter: &JobReporter,
     ) -> io::Result<()> {
         if let Some(record) = self.record_of_earlier_boot() {
+            // First, so that no pull completes an image from damaged layers after the images are listed.
+            let discarded = self.discard_unfinished().await;
             let images = self.host.images(&self.socket).await?;
             for image in images.iter().filter(|image| will_fetch(image) && !record.flushed_images.contains(image)) {
                 reporter.line(format!("removing image {image}: the machine rebooted before it was flushed to disk"));
                 self.host.remove_image(&self.socket, image).await?;
             }
-            if let Err(why) = self.discard_unfinished().await {
+            if let Err(why) = discarded {
                 reporter.line(format!("warning: the layers of interrupted pulls may be damaged: {why}"));
+                return Err(io::Error::other(why));
             }
         }
         Ok(())
     }
 
     /// Deletes the layers of unfinished pulls and imports. They belong to no image, but containerd (1.7)
-    /// keeps them under a lease for a day, and the next pull would reuse them.
+    /// keeps them under a lease for a day, and the next pull would reuse them. Pulls that began after the
+    /// reboot lose their leases too, because they may already hold such layers. The kubelet repeats them.
     pub(crate) async fn discard_unfinished(&self) -> Result<(), String> {
         let leases = |arguments: &[&str]| {
             let command = ["--address", &self.socket, "--namespace=k8s.io", "leases"];
@@ -112,7 +116,12 @@ impl ImagePulls<'_> {
         if other_loader(&self.socket).is_none() {
             let listed = leases(&["list", "--quiet", TEMPORARY_LEASES]).await?;
             for lease in listed.lines() {
-                leases(&["delete", "--sync", "--", lease]).await?;
+                // A pull that has ended meanwhile has deleted its own lease.
+                if let Err(why) = leases(&["delete", "--sync", "--", lease]).await
+                    && !why.ends_with(": not found")
+                {
+                    return Err(why);
+                }
             }
         }
         Ok(())

@@ -75,6 +75,20 @@ async fn layers_of_an_unfinished_pull_are_discarded_only_after_a_reboot() {
     }
 }
 
+#[tokio::test]
+async fn images_count_as_damaged_until_the_unfinished_pulls_are_discarded() {
+    for (exit_code, may_be_damaged) in [(0, false), (1, true)] {
+        let answers = vec![("ctr --address  --namespace=k8s.io leases list", exit_code, Vec::new())];
+        let host = Arc::new(FakeHost { images: Mutex::new(Some(Vec::new())), answers, ..FakeHost::default() });
+        let kubeadm = Kubeadm::new(host.clone());
+        let pulls = kubeadm.image_pulls().await;
+        pulls.begin(|_| true, &reporter()).await;
+        host.write_atomic("/proc/sys/kernel/random/boot_id", 0, b"second").unwrap();
+        pulls.begin(|_| true, &reporter()).await;
+        assert_eq!(pulls.may_be_damaged(), may_be_damaged);
+    }
+}
+
 /// Returns a waiting machine that has [`PRELOADED`], and whose cluster's manifests have `images`.
 fn waiting_machine(images: &[&str]) -> (Arc<FakeHost>, Kubeadm) {
     let listed = [PULLED, "k8s/coredns:1", PRELOADED].map(str::to_owned).to_vec();
