@@ -22,7 +22,7 @@ use tonic::{Code, Request, Response, Status};
 
 use super::{
     ServeError, owners,
-    queue::{Rank, Turn},
+    queue::{Permit, Rank},
     reconcile::report_copies,
     reserved_bytes, verified_path, wire,
 };
@@ -159,16 +159,16 @@ async fn send_time_slice(
     reader: &StreamSender<ArtifactChunk>,
 ) -> Result<(), Status> {
     let path = verified_path(server, sha256).await.map_err(|error| to_status(&error))?;
-    let Ok(turn) = timeout(QUEUE_TIMEOUT, server.artifacts.downloads.turn(rank)).await else {
+    let Ok(permit) = timeout(QUEUE_TIMEOUT, server.artifacts.downloads.acquire(rank)).await else {
         return Err(Status::resource_exhausted(format!("server {} is busy with other downloads", server.id)));
     };
-    let sent = timeout(TIME_SLICE, send_from(server, &turn, path, offset, reader)).await;
+    let sent = timeout(TIME_SLICE, send_from(server, &permit, path, offset, reader)).await;
     sent.unwrap_or(Ok(())).map_err(|error| to_status(&error))
 }
 
 async fn send_from(
     server: &Server,
-    turn: &Turn<'_>,
+    permit: &Permit<'_>,
     path: PathBuf,
     mut offset: u64,
     reader: &StreamSender<ArtifactChunk>,
@@ -177,8 +177,8 @@ async fn send_from(
         let data = files::read(path.clone(), offset).await?;
         offset += data.len() as u64;
         server.bandwidth.acquire(Traffic::Software, data.len()).await;
-        // The agent takes a stream without data for a fault, so a turn has at least 1 chunk.
-        if data.is_empty() || reader.send(ArtifactChunk { data }).await.is_err() || turn.must_yield() {
+        // The agent takes a stream without data for a fault, so a call gets at least 1 chunk.
+        if data.is_empty() || reader.send(ArtifactChunk { data }).await.is_err() || permit.must_yield() {
             return Ok(());
         }
     }

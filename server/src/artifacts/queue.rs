@@ -12,10 +12,12 @@ use tokio::{
 /// The maximum number of concurrent downloads by workers, and also by control planes. Each buffers
 /// about 1 MiB, and a few saturate the network.
 const DOWNLOADS_MAX: usize = 32;
+/// How many of those one cluster may hold or wait for, so that a large one does not delay the others.
+const CLUSTER_DOWNLOADS_MAX: usize = DOWNLOADS_MAX / 2;
 /// The maximum number of running or queued downloads of one node, so that it cannot hold all permits.
 /// An agent makes one call at a time, but the server may not have seen the end of the previous one.
 const NODE_DOWNLOADS_MAX: usize = 2;
-/// How long a download waits for those of a lower rank. It then gets a whole turn, so that a slow or
+/// How long a download waits for those of a lower rank. It then gets a whole time slice, so that a slow or
 /// stalled control plane cannot starve its cluster. This must be shorter than a time slice.
 const YIELD_MAX: Duration = Duration::from_secs(20);
 
@@ -47,22 +49,35 @@ impl Rank {
     }
 }
 
+/// A semaphore with `PERMITS` permits for each key that is in use.
+struct KeyedSemaphores<K, const PERMITS: usize>(Mutex<BTreeMap<K, Arc<Semaphore>>>);
+
+impl<K: Ord, const PERMITS: usize> KeyedSemaphores<K, PERMITS> {
+    async fn get(&self, key: K) -> Arc<Semaphore> {
+        let mut all = self.0.lock().await;
+        all.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
+        Arc::clone(all.entry(key).or_insert_with(|| Arc::new(Semaphore::new(PERMITS))))
+    }
+}
+
 /// The downloads from one server.
 pub(super) struct Queue {
     worker_permits: Semaphore,
     control_plane_permits: Semaphore,
-    node_permits: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
+    /// By cluster, and whether they are for its workers.
+    cluster_permits: KeyedSemaphores<(ClusterId, bool), CLUSTER_DOWNLOADS_MAX>,
+    node_permits: KeyedSemaphores<NodeId, NODE_DOWNLOADS_MAX>,
     /// The running downloads of control planes.
     running: watch::Sender<Vec<(ClusterId, Rank)>>,
 }
 
 /// The permission for one download, until it is dropped.
-pub(super) struct Turn<'a> {
+pub(super) struct Permit<'a> {
     queue: &'a Queue,
     own: (ClusterId, Rank),
     /// Whether the download has already waited for [`YIELD_MAX`].
     is_overdue: bool,
-    _permit: SemaphorePermit<'a>,
+    _held: (OwnedSemaphorePermit, SemaphorePermit<'a>),
 }
 
 fn is_outranked(running: &[(ClusterId, Rank)], own: &(ClusterId, Rank)) -> bool {
@@ -74,23 +89,23 @@ impl Queue {
         Self {
             worker_permits: Semaphore::new(DOWNLOADS_MAX),
             control_plane_permits: Semaphore::new(DOWNLOADS_MAX),
-            node_permits: Mutex::default(),
+            cluster_permits: KeyedSemaphores(Mutex::default()),
+            node_permits: KeyedSemaphores(Mutex::default()),
             running: watch::Sender::default(),
         }
     }
 
     /// Returns the permit that `node` holds while it queues and downloads, or `None` if it has too many.
     pub(super) async fn admit(&self, node: NodeId) -> Option<OwnedSemaphorePermit> {
-        let mut all = self.node_permits.lock().await;
-        all.retain(|_, permits| permits.available_permits() < NODE_DOWNLOADS_MAX);
-        let permits = all.entry(node).or_insert_with(|| Arc::new(Semaphore::new(NODE_DOWNLOADS_MAX)));
-        Arc::clone(permits).try_acquire_owned().ok()
+        self.node_permits.get(node).await.try_acquire_owned().ok()
     }
 
     /// Waits until a machine with this cluster and rank may download.
-    pub(super) async fn turn(&self, own: (ClusterId, Rank)) -> Turn<'_> {
+    pub(super) async fn acquire(&self, own: (ClusterId, Rank)) -> Permit<'_> {
         let (is_worker, mut running) = (own.1 == Rank::Worker, self.running.subscribe());
         let permits = if is_worker { &self.worker_permits } else { &self.control_plane_permits };
+        let of_cluster = self.cluster_permits.get((own.0.clone(), is_worker)).await;
+        let cluster_permit = of_cluster.acquire_owned().await.expect("the semaphore is never closed");
         let (mut deadline, mut is_overdue) = (None::<Instant>, false);
         loop {
             let permit = permits.acquire().await.expect("the semaphore is never closed");
@@ -98,7 +113,7 @@ impl Queue {
                 if !is_worker {
                     self.running.send_modify(|all| all.push(own.clone()));
                 }
-                return Turn { queue: self, own, is_overdue, _permit: permit };
+                return Permit { queue: self, own, is_overdue, _held: (cluster_permit, permit) };
             }
             // Other clusters can use the permit meanwhile.
             drop(permit);
@@ -108,14 +123,14 @@ impl Queue {
     }
 }
 
-impl Turn<'_> {
+impl Permit<'_> {
     /// Checks whether the download must end, because a machine with a lower rank has started one.
     pub(super) fn must_yield(&self) -> bool {
         !self.is_overdue && is_outranked(&self.queue.running.borrow(), &self.own)
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Permit<'_> {
     fn drop(&mut self) {
         self.queue.running.send_if_modified(|all| {
             let Some(at) = all.iter().position(|it| *it == self.own) else { return false };
@@ -144,25 +159,30 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn stalled_control_plane_delays_a_worker_only_briefly() {
         let (queue, started) = (Queue::new(), Instant::now());
-        let _stalled = queue.turn((ClusterId::from("a"), Rank::Init)).await;
-        let worker = timeout_at(started + 2 * YIELD_MAX, queue.turn((ClusterId::from("a"), Rank::Worker))).await;
+        let _stalled = queue.acquire((ClusterId::from("a"), Rank::Init)).await;
+        let worker = timeout_at(started + 2 * YIELD_MAX, queue.acquire((ClusterId::from("a"), Rank::Worker))).await;
         assert!(started.elapsed() >= YIELD_MAX && !worker.unwrap().must_yield());
     }
 
     #[tokio::test(start_paused = true)]
     async fn control_plane_passes_a_full_queue_and_holds_back_only_its_own_cluster() {
         let queue = Queue::new();
-        let turn = |cluster: &str, rank: Rank| Box::pin(queue.turn((ClusterId::from(cluster), rank)));
-        let mut workers: Vec<_> = (0..DOWNLOADS_MAX).map(|_| turn("a", Rank::Worker).now_or_never().unwrap()).collect();
-        assert!(turn("b", Rank::Worker).now_or_never().is_none() && !workers[0].must_yield());
+        let acquire = |cluster: &str, rank: Rank| Box::pin(queue.acquire((ClusterId::from(cluster), rank)));
+        let fill = |cluster| std::iter::from_fn(|| acquire(cluster, Rank::Worker).now_or_never()).collect::<Vec<_>>();
+        let mut workers = fill("a");
+        // Renew tokio's budget of operations per poll.
+        tokio::task::yield_now().await;
+        let others = fill("c");
+        assert_eq!([workers.len(), others.len()], [CLUSTER_DOWNLOADS_MAX; 2], "one cluster cannot hold all permits");
+        assert!(acquire("b", Rank::Worker).now_or_never().is_none() && !workers[0].must_yield());
 
-        let second = turn("a", Rank::InitCandidate("n2".into())).now_or_never().unwrap();
-        let first = turn("a", Rank::Init).now_or_never().unwrap();
-        assert_eq!([&first, &second, &workers[0]].map(Turn::must_yield), [false, true, true]);
+        let second = acquire("a", Rank::InitCandidate("n2".into())).now_or_never().unwrap();
+        let first = acquire("a", Rank::Init).now_or_never().unwrap();
+        assert_eq!([&first, &second, &workers[0]].map(Permit::must_yield), [false, true, true]);
         drop(workers.pop());
-        let mut waiting = turn("a", Rank::Worker);
+        let mut waiting = acquire("a", Rank::Worker);
         assert!(waiting.as_mut().now_or_never().is_none());
-        assert!(turn("b", Rank::Worker).now_or_never().is_some());
+        assert!(acquire("b", Rank::Worker).now_or_never().is_some());
         drop((first, second));
         assert!(waiting.now_or_never().is_some());
     }
