@@ -22,13 +22,14 @@ traffic() { # sent|received HOST…
   in_lab cat /proc/net/dev | awk -v direction="$1" -v links="$(printf ' to-%s:' "${@:2}")" \
     'index(links, " " $1) { sum += direction == "sent" ? $2 : $10 } END { printf "%.3f", sum / 1e6 }'
 }
+# Stands for a computer of its own, so it has priority over the machines.
+remote_muster() { MUSTER_CONFIG=$WORK/probe/config.toml in_lab nice -n -20 "$BIN/muster" "$@"; }
 # Prints a line per call: its start, its end, its exit code, and the MB that the leader has sent.
 probe_status() { # LEADER
   local start code
   until [ -e "$WORK/formed" ]; do
     start=$EPOCHREALTIME code=0
-    # This stands for a computer of its own, so it has priority over the machines.
-    MUSTER_CONFIG=$WORK/probe/config.toml in_lab nice -n -20 "$BIN/muster" status >/dev/null 2>>"$WORK/status.log" || code=$?
+    remote_muster status >/dev/null 2>>"$WORK/status.log" || code=$?
     echo "$start $EPOCHREALTIME $code $(traffic sent "$1")"
     sleep 2
   done
@@ -66,6 +67,7 @@ serve
 [ "$SERVERS" = 1 ] || add_servers
 apply "$WORK/given.yaml" "${NODES[@]}"
 muster user add probe --role admin --to "$WORK/probe" >"$WORK/user.log" 2>&1
+remote_muster get clusters >/dev/null || die "the probe cannot reach the servers"
 # Each build creates its own bundle, once for all rounds.
 bundle=${RESULTS:-$WORK}/$LABEL.tar
 [ -e "$bundle" ] || IMAGES=$K8S_LAB/compressed create_bundle "${KUBERNETES#v}" "$bundle" -f "$WORK/cluster.yaml"

@@ -43,7 +43,8 @@ END
     serve "$id"
   done
   for id in 2 3; do retry 60 muster server promote "$id"; done
-  retry 60 has_three_voters
+  # A server registers its host's user up to 10 seconds after its promotion.
+  for id in 1 2 3; do CALLED=$id retry 60 has_three_voters; done
 }
 
 memory_kib() { awk -v field="$2:" '$1 == field { print $2 }' "/proc/$1/status"; } # PID FIELD
