@@ -45,8 +45,8 @@ fn build() -> Result<Binaries> {
     let mut command = Command::new(cargo);
     command.args(["build", "--workspace", "--bins", "--message-format=json-render-diagnostics", "--profile"]);
     command.arg(profile()?).current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
-    if cfg!(feature = "planted-bug-no-seal") {
-        command.args(["--features", "muster-server/planted-bug-no-seal"]);
+    if cfg!(feature = "planted-bugs") {
+        command.args(["--features", "muster-tests/planted-bugs"]);
     }
     let output = command.output().context("cargo can't be run")?;
     let stderr = String::from_utf8_lossy(&output.stderr);

@@ -47,7 +47,7 @@ pub(crate) fn tool(name: &str) -> Result<PathBuf> {
 pub(crate) fn command(program: &Path, home: &Path) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("HOME", home);
-    for name in ["PATH", "TMPDIR", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE", "RUST_BACKTRACE"] {
+    for name in ["PATH", "TMPDIR", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE", "RUST_BACKTRACE", "PLANTED_BUG"] {
         if let Some(value) = std::env::var_os(name) {
             command.env(name, value);
         }

@@ -2,13 +2,17 @@
 //! placed where a real mistake of that kind could be made.
 //!
 //! Without the `planted-bugs` feature, [`is_planted`] returns `false` and the lines are compiled
-//! out. With it, one bug at a time is enabled for the whole process. Never enable the feature in a
-//! release build.
+//! out. With it, one bug at a time is enabled for the whole process. The environment variable
+//! `PLANTED_BUG` names it, so that child processes have it too.
 
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU8, Ordering};
 
+#[cfg(all(feature = "planted-bugs", not(debug_assertions)))]
+compile_error!("a release build must not have the feature planted-bugs");
+
 /// A deliberate bug that a test can enable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumString, strum::VariantArray)]
 pub enum Bug {
     /// Injected bug: the log acknowledges a write before it is synced to disk.
     EarlyAck = 1,
@@ -56,9 +60,33 @@ pub enum Bug {
     /// Injected bug: a leader applies entries, and reports them as committed, before they are on
     /// its own disk.
     NotOnOwnDisk,
+    /// Injected bug: the log is never synced.
+    NoFsync,
+    /// Injected bug: the log's directories are never synced.
+    NoDirectoryFsync,
+    /// Injected bug: a failed fsync is retried.
+    FsyncRetried,
+    /// Injected bug: the log's high-water mark is not updated.
+    NoWitness,
+    /// Injected bug: secrets are stored in plaintext.
+    NoSeal,
+    /// Injected bug: an approval can replace a node outside the user's clusters.
+    NoScopeCheck,
+    /// Injected bug: the agent resets a machine without checking its etcd membership.
+    NoResetGuard,
 }
 
-static CHOSEN: AtomicU8 = AtomicU8::new(0);
+static CHOSEN: LazyLock<AtomicU8> = LazyLock::new(|| AtomicU8::new(requested().map_or(0, |bug| bug as u8)));
+
+/// Returns the bug that `PLANTED_BUG` names.
+///
+/// # Panics
+/// Panics if there is no bug of that name.
+#[expect(clippy::disallowed_methods, reason = "only a build with planted bugs reads the variable")]
+#[must_use]
+pub fn requested() -> Option<Bug> {
+    std::env::var("PLANTED_BUG").ok().map(|name| name.parse().expect("PLANTED_BUG names a variant of Bug"))
+}
 
 /// Enables one bug, or none, for this process. Has no effect without the `planted-bugs` feature.
 pub fn plant(bug: Option<Bug>) {

@@ -24,8 +24,7 @@ fn used_up_token_is_rejected_when_presented_with_a_different_key() {
 
 /// Several servers redeem the same token concurrently: all commands are built before any is
 /// applied, and only the first in the log succeeds. If redemption were a read followed by a write,
-/// all would succeed; `--features planted-bug-split-redemption` introduces that bug and makes this
-/// test fail.
+/// all would succeed, as they do with the planted bug `SplitRedemption`.
 #[test]
 fn redemption_is_one_step() {
     let mut world = World::new();

@@ -6,6 +6,7 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use muster_common::files::{self, keep_owner};
+use muster_primitives::planted::{Bug, is_planted};
 
 use super::Error;
 
@@ -195,7 +196,7 @@ fn remove_tree(path: &Path) -> Result<(), Error> {
 
 /// Fsyncs a directory. Without this, even an fsynced file can disappear in a power failure.
 pub(super) fn sync_directory(path: &Path) -> Result<(), Error> {
-    if cfg!(feature = "planted-bug-no-directory-fsync") {
+    if is_planted(Bug::NoDirectoryFsync) {
         return Ok(());
     }
     let directory = File::open(path).map_err(Error::io("open", path))?;

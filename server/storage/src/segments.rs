@@ -26,6 +26,7 @@ use std::ops::{Bound, Range};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
+use muster_primitives::planted::{Bug, is_planted};
 use rustix::fs::FallocateFlags;
 
 use super::Error;
@@ -314,7 +315,7 @@ impl Backend for Segments {
         if self.synchronised {
             return Ok(());
         }
-        if !cfg!(feature = "planted-bug-no-fsync") {
+        if !is_planted(Bug::NoFsync) {
             let newest = self.newest();
             newest.file.sync_data().map_err(Error::io("fsync", &newest.path))?;
         }

@@ -3,8 +3,7 @@
 //! Each round copies a data directory with acknowledged writes, corrupts it in one place and opens
 //! it. Either the server refuses to start, or every acknowledged write is present.
 //!
-//! `BIT_ROT` sets the number of rounds. The feature `planted-bug-no-witness` makes these tests
-//! fail.
+//! `BIT_ROT` sets the number of rounds. The planted bug `NoWitness` makes these tests fail.
 
 use std::collections::BTreeSet;
 use std::fs;

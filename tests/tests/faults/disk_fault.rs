@@ -5,8 +5,7 @@
 //! acknowledged writes must survive. The shim fails the nth fsync. It first waits until the process
 //! is idle, so any later acknowledgement was sent despite the failure.
 //!
-//! `DISK_FAULTS` sets the number of fsyncs. The feature `planted-bug-fsync-retried` makes these
-//! tests fail.
+//! `DISK_FAULTS` sets the number of fsyncs. The planted bug `FsyncRetried` makes these tests fail.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -62,13 +61,12 @@ struct FaultOutcome {
     acknowledged: BTreeSet<u64>,
     /// Output lines of the form "failed NUMBER PATH".
     failures: Vec<String>,
-    /// Output lines that report an acknowledgement or a retry after the disk failure. Must be
-    /// empty.
+    /// Output lines that report an acknowledgement after the disk failure. Must be empty.
     after: Vec<String>,
     took: Duration,
 }
 
-/// Reads the output until the process exits. Fails if the exit status is success.
+/// Reads the output until the process exits. Fails if it retries an fsync or exits successfully.
 fn read_until_exit(mut load: Load) -> Result<FaultOutcome> {
     let (mut end, mut failed) = (FaultOutcome::default(), None);
     while let Some(line) = load.next_line()? {
@@ -79,7 +77,7 @@ fn read_until_exit(mut load: Load) -> Result<FaultOutcome> {
                 failed.get_or_insert_with(Instant::now);
                 end.failures.push(line);
             }
-            None if line.starts_with("again ") => end.after.push(line),
+            None if line.starts_with("again ") => anyhow::bail!("a failed fsync was retried: {line}"),
             None => {}
         }
     }

@@ -14,6 +14,7 @@ mod elections;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use muster_state::planted::{Bug, plant, requested};
 use muster_tests::simulation::campaign::{self, Record};
 use muster_tests::simulation::{Outcome, Plan, run};
 
@@ -99,24 +100,34 @@ fn recorded_failing_seeds_now_pass() {
     assert!(records > 0, "none was found");
 }
 
+/// Bugs that need timing that random seeds rarely hit, or code that the simulation does not run.
+/// `tests/run --check` requires an entry in `tests/shards.toml` for each.
+const CAUGHT_ELSEWHERE: &[Bug] = &[
+    Bug::PurgeBeforeSnapshot,
+    Bug::NotOnOwnDisk,
+    Bug::NoFsync,
+    Bug::NoDirectoryFsync,
+    Bug::FsyncRetried,
+    Bug::NoWitness,
+    Bug::NoSeal,
+    Bug::NoScopeCheck,
+    Bug::NoResetGuard,
+];
+
 /// Checks that the simulation detects each deliberately injected bug. Set `PLANTED_BUG=EarlyAck`,
 /// for example, to test only one.
 #[test]
 #[ignore = "e2e: needs the feature planted-bugs"]
 fn every_planted_bug_is_caught_within_five_hundred_seeds() {
-    use muster_state::planted::{Bug, plant};
     use strum::VariantArray as _;
 
     if !cfg!(feature = "planted-bugs") {
         panic!("run this test with `--features muster-tests/planted-bugs`");
     }
     let _lock = lock_planted_bug();
-    let wanted = std::env::var("PLANTED_BUG").ok();
-    // These bugs need timing that random seeds rarely hit. Deterministic tests in muster-consensus
-    // cover them.
-    let is_due = |bug: &Bug| match &wanted {
-        Some(wanted) => *wanted == format!("{bug:?}"),
-        None => !matches!(bug, Bug::PurgeBeforeSnapshot | Bug::NotOnOwnDisk),
+    let is_due = |bug: &Bug| match requested() {
+        Some(wanted) => wanted == *bug,
+        None => !CAUGHT_ELSEWHERE.contains(bug),
     };
     let mut missed = Vec::new();
     // Silence panics: planted bugs are expected to trip openraft's own assertions.

@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use muster_cluster::JobArgument;
+use muster_primitives::planted::{Bug, is_planted};
 use tokio::time::{Instant, sleep};
 
 use crate::instruction::{JobKind, Mode};
@@ -90,7 +91,7 @@ impl Kubeadm {
     /// If a user forced the [`JobKind::Reset`] job, a proof is returned even if the member cannot
     /// be removed. No proof is returned while kubeadm is running.
     pub(super) async fn prove_reset_safe(&self, job: &Job, reporter: &JobReporter) -> Result<ResetProof, Unproven> {
-        if cfg!(feature = "planted-bug-no-reset-guard") {
+        if is_planted(Bug::NoResetGuard) {
             return Ok(ResetProof(SafetyReason::NotAMember));
         }
         let deadline = Instant::now() + PROOF_TIMEOUT;

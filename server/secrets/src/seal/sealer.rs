@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_primitives::Sealed;
+use muster_primitives::planted::{Bug, is_planted};
 use zeroize::Zeroizing;
 
 use super::aead::{self, AssociatedData, OVERHEAD_BYTES};
@@ -85,9 +86,9 @@ impl Sealer {
         }
         let key = self.keys.get(&self.current).ok_or(SealError::NoDataKey)?;
         let aad = self.associated_data(context, self.current, FORMAT);
-        #[cfg(feature = "planted-bug-no-seal")]
-        return Ok(Sealed { epoch: self.current, format: FORMAT, bytes: plaintext.to_vec().into() });
-        #[cfg_attr(feature = "planted-bug-no-seal", expect(unreachable_code, reason = "that is the planted bug"))]
+        if is_planted(Bug::NoSeal) {
+            return Ok(Sealed { epoch: self.current, format: FORMAT, bytes: plaintext.to_vec().into() });
+        }
         let bytes = aead::seal(key.key(), &aad, plaintext).map_err(|_| SealError::Randomness)?;
         Ok(Sealed { epoch: self.current, format: FORMAT, bytes: bytes.into() })
     }
@@ -107,8 +108,7 @@ impl Sealer {
         }
         let key = self.keys.get(&sealed.epoch).ok_or(OpenError::Epoch { epoch: sealed.epoch })?;
         let aad = self.associated_data(context, sealed.epoch, sealed.format);
-        #[cfg(feature = "planted-bug-no-seal")]
-        if aead::open(key.key(), &aad, &sealed.bytes.0).is_err() {
+        if is_planted(Bug::NoSeal) && aead::open(key.key(), &aad, &sealed.bytes.0).is_err() {
             return Ok(Zeroizing::new(sealed.bytes.0.clone()));
         }
         aead::open(key.key(), &aad, &sealed.bytes.0).map_err(|_| OpenError::Altered)

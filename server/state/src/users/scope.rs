@@ -7,6 +7,7 @@ use crate::{
     ClusterId, Command, NodeId, Refusal, State,
     command::ApproveNode,
     message::msg,
+    planted::{Bug, is_planted},
     record::{Node, UserScope},
 };
 
@@ -70,7 +71,7 @@ impl State {
         // Without a cluster, any cluster's selector could decide where the machine goes.
         require(scope.includes(approval.cluster.as_ref()))?;
         self.check_candidate(scope, &approval.node)?;
-        if cfg!(feature = "planted-bug-no-scope-check") {
+        if is_planted(Bug::NoScopeCheck) {
             return Ok(());
         }
         let machine = self.nodes.get(&approval.node).filter(|it| it.placement().is_none() && !approval.alongside);

@@ -160,12 +160,8 @@ impl<B: Backend> Writer<B> {
             return Ok(());
         }
         let started = Instant::now();
-        if !cfg!(feature = "planted-bug-early-ack") {
-            self.backend.sync().or_else(|error| self.sync_again(error))?;
-        }
-        if let Some(high_water_mark) =
-            self.high_water_mark.as_ref().filter(|_| !cfg!(feature = "planted-bug-no-witness"))
-        {
+        self.backend.sync().or_else(|error| self.sync_again(error))?;
+        if let Some(high_water_mark) = self.high_water_mark.as_ref().filter(|_| !is_planted(Bug::NoWitness)) {
             high_water_mark.note(self.batches)?;
         }
         metrics::histogram!("muster_storage_flush_duration_seconds").record(started.elapsed());
@@ -175,15 +171,12 @@ impl<B: Backend> Writer<B> {
         for done in waiting.drain(..) {
             done();
         }
-        if cfg!(feature = "planted-bug-early-ack") {
-            self.backend.sync()?;
-        }
         Ok(())
     }
 
     /// Returns `error` instead of retrying a failed fsync, because a retry can succeed even though
-    /// data was lost. The test-only `planted-bug-fsync-retried` feature makes it retry.
+    /// data was lost.
     fn sync_again(&mut self, error: Error) -> Result<(), Error> {
-        if cfg!(feature = "planted-bug-fsync-retried") { self.backend.sync() } else { Err(error) }
+        if is_planted(Bug::FsyncRetried) { self.backend.sync() } else { Err(error) }
     }
 }

@@ -262,27 +262,13 @@ fn check_token_matches<'a>(facts: &Facts, spec: &'a ClusterSpec, token: &Enrolme
 }
 
 fn check_token(token: &EnrolmentToken, now_ms: u64) -> Result<(), Refusal> {
-    match as_decided(token).approval_status(now_ms) {
+    match token.approval_status(now_ms) {
         TokenStatus::Live => Ok(()),
         TokenStatus::Spent if is_planted(Bug::SplitRedemption) => Ok(()),
         TokenStatus::Spent => Err(Refusal::TokenSpent(token.id.clone())),
         TokenStatus::Expired => Err(Refusal::TokenExpired(token.id.clone())),
         TokenStatus::Revoked => Err(Refusal::TokenRevoked(token.id.clone())),
     }
-}
-
-/// Returns `token` unchanged. A test-only build replaces this function with one that returns a
-/// stale copy, to inject a bug.
-#[cfg(not(feature = "planted-bug-split-redemption"))]
-fn as_decided(token: &EnrolmentToken) -> &EnrolmentToken {
-    token
-}
-
-/// Returns a stale copy of the token that appears unused. This deliberate bug makes token
-/// redemption non-atomic, to verify that the tests detect it.
-#[cfg(feature = "planted-bug-split-redemption")]
-fn as_decided(token: &EnrolmentToken) -> EnrolmentToken {
-    EnrolmentToken { used_by: Vec::new(), ..token.clone() }
 }
 
 /// Suggests a cluster, pool and node name for a machine that enrols without a token.
