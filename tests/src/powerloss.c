@@ -104,24 +104,22 @@ static int identity(int fd, const char *name, char *out, int *is_directory) {
 
 /* ---- the shadow ---- */
 
-/* Renames `temporary` to `kind`/`name` in the shadow, unless the power is off. */
+/* Renames `temporary` to `kind`/`name` in the shadow, unless the power is off. If possible, the previous version becomes `temporary`. */
 static void commit(const char *temporary, const char *kind, const char *name) {
     char final[PATH_BYTES];
     snprintf(final, sizeof final, "%s/%s%s", shadow, kind, name);
-    if (!power_is_off()) syscall(SYS_renameat2, AT_FDCWD, temporary, AT_FDCWD, final, 0);
+    if (power_is_off() || syscall(SYS_renameat2, AT_FDCWD, temporary, AT_FDCWD, final, RENAME_EXCHANGE) == 0) return;
+    syscall(SYS_renameat2, AT_FDCWD, temporary, AT_FDCWD, final, 0);
 }
 
-static int is_zero(const char *bytes, ssize_t length) {
-    return length > 0 && bytes[0] == 0 && memcmp(bytes, bytes + 1, (size_t)length - 1) == 0;
-}
-
-/* Skips zero blocks if the target is `fresh`, because programs preallocate large files. */
-static void copy(int from, int to, off_t offset, off_t length, int fresh) {
-    char bytes[COPY_BYTES];
+/* Writes only the blocks that differ, because little of a log changes between two syncs. The lock protects the buffers. */
+static void copy(int from, int to, off_t offset, off_t length) {
+    static char bytes[COPY_BYTES], old[COPY_BYTES];
     while (length > 0) {
         ssize_t got = pread(from, bytes, length < COPY_BYTES ? (size_t)length : COPY_BYTES, offset);
         if (got <= 0) break;
-        if (!(fresh && is_zero(bytes, got)) && syscall(SYS_pwrite64, to, bytes, (size_t)got, offset) != got) break;
+        int is_same = pread(to, old, (size_t)got, offset) == got && memcmp(bytes, old, (size_t)got) == 0;
+        if (!is_same && syscall(SYS_pwrite64, to, bytes, (size_t)got, offset) != got) break;
         offset += got;
         length -= got;
     }
@@ -139,11 +137,11 @@ static void save_file(int fd, const char *name) {
     struct stat status;
     int from = reopen(fd);
     if (from < 0) return;
-    snprintf(temporary, sizeof temporary, "%s/new", shadow);
-    int to = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    snprintf(temporary, sizeof temporary, "%s/new-%s", shadow, name);
+    int to = open(temporary, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (to >= 0 && fstat(from, &status) == 0) {
-        copy(from, to, 0, status.st_size, 1);
-        if (lseek(to, 0, SEEK_END) < status.st_size && ftruncate(to, status.st_size) != 0) abort();
+        if (ftruncate(to, status.st_size) != 0) abort();
+        copy(from, to, 0, status.st_size);
         commit(temporary, "files/", name);
     }
     if (to >= 0) close(to);
@@ -154,11 +152,11 @@ static void save_range(int fd, const char *name, off_t offset, off_t length) {
     char path[PATH_BYTES];
     struct stat status;
     snprintf(path, sizeof path, "%s/files/%s", shadow, name);
-    int to = open(path, O_WRONLY | O_CLOEXEC);
+    int to = open(path, O_RDWR | O_CLOEXEC);
     if (to < 0) return;
     int from = reopen(fd);
     if (from >= 0 && fstat(to, &status) == 0 && offset < status.st_size && !power_is_off()) {
-        copy(from, to, offset, length == 0 || offset + length > status.st_size ? status.st_size - offset : length, 0);
+        copy(from, to, offset, length == 0 || offset + length > status.st_size ? status.st_size - offset : length);
     }
     if (from >= 0) close(from);
     close(to);

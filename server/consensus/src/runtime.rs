@@ -3,6 +3,7 @@
 
 use std::convert::Infallible;
 use std::future::Future;
+use std::hash::{BuildHasher as _, RandomState};
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
@@ -84,11 +85,8 @@ impl TryRng for ElectionRng {
         if let Some(process) = process::simulated() {
             return Ok(process.random());
         }
-        let mut bytes = [0; 8];
-        match aws_lc_rs::rand::fill(&mut bytes) {
-            Ok(()) => Ok(u64::from_le_bytes(bytes)),
-            Err(_) => process::end("the system random number generator failed"),
-        }
+        // Each `RandomState` has a new key, seeded by the operating system. aws-lc's generator is slow to start.
+        Ok(RandomState::new().hash_one(0_u8))
     }
 
     fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {

@@ -70,8 +70,7 @@ async fn main() -> Result<()> {
     store.initialize(Peer { address: "127.0.0.1:9446".to_owned() }).await?;
     store.wait_ready(WITHIN).await?;
     let stored = store.read(|store| store.serials.clone());
-    stored.iter().for_each(|serial| print_line(&format!("have {serial}")));
-    print_line("ready");
+    print_recovered(&stored)?;
     let next = Arc::new(AtomicU64::new(stored.last().map_or(1, |last| last + 1)));
     for _ in 0..WORKERS {
         tokio::spawn(work(store.clone(), next.clone()));
@@ -97,6 +96,16 @@ async fn work(store: Consensus<StateStore>, next: Arc<AtomicU64>) {
             Err(error) => print_line(&format!("failed {error}")),
         }
     }
+}
+
+/// Prints the recovered serials and `ready`. A long run has too many for one write each.
+fn print_recovered(serials: &BTreeSet<u64>) -> std::io::Result<()> {
+    let mut text = Vec::new();
+    for serial in serials {
+        writeln!(text, "have {serial}")?;
+    }
+    writeln!(text, "ready")?;
+    std::io::stdout().lock().write_all(&text)
 }
 
 /// Prints a line with a single write, so that a kill never leaves a partial line.

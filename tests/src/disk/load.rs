@@ -76,10 +76,10 @@ impl Load {
     /// # Errors
     /// Fails if the process exits before it is ready.
     pub fn read_until_ready(&mut self) -> Result<BTreeSet<u64>> {
-        let mut stored = BTreeSet::new();
+        let mut stored = Vec::new();
         loop {
             match self.next_line()?.as_deref() {
-                Some("ready") => return Ok(stored),
+                Some("ready") => return Ok(stored.into_iter().collect()),
                 Some(line) => stored.extend(serial_in(line, "have")?),
                 None => bail!("failed to open the store: {}", self.child.wait()?),
             }
