@@ -75,7 +75,7 @@ async fn propose_hashes(store: &StateStore, server: u64) {
 
 /// Waits until a comparison of state hashes requires this server to stop, and returns the reason.
 async fn wait_for_divergence(store: &StateStore, server: u64, old: &BTreeSet<u64>) -> Result<String, Stopped> {
-    let (mut watch, checkpoints) = (store.watch(|change| *change == Change::Fleet), store.checkpoints());
+    let (mut watch, checkpoints) = (store.watch(|change| *change == Change::StateHash), store.checkpoints());
     loop {
         let own = checkpoints.borrow().clone();
         if let Some(why) = store.read(|state| stop_reason(state, server, &own, old)) {

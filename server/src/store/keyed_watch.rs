@@ -32,7 +32,7 @@ struct Inner {
 impl KeyedWatches {
     /// Checks whether `change` is relevant to any watcher or to the journal.
     pub(super) fn concerns(change: &Change) -> bool {
-        !matches!(change, Change::Event(_) | Change::Other)
+        !matches!(change, Change::Event(_) | Change::StateHash | Change::Other)
     }
 
     /// Dispatches changes to the affected watchers until the server stops.

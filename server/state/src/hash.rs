@@ -26,7 +26,12 @@ impl State {
                 Change::Cluster(id) => add(hash, &self.clusters.get(id)),
                 Change::Server(id) => add(hash, &self.servers.get(id)),
                 // Covered by the counters above, or by `hash_part`.
-                Change::InCluster(_) | Change::Event(_) | Change::TokenGone(_) | Change::Fleet | Change::Other => {}
+                Change::InCluster(_)
+                | Change::Event(_)
+                | Change::TokenGone(_)
+                | Change::Fleet
+                | Change::StateHash
+                | Change::Other => {}
             }
         }
     }

@@ -47,8 +47,10 @@ pub enum Change {
     Server(u64),
     /// An event was added.
     Event(u64),
-    /// The fleet's record, its data keys, its artifacts, its clock or the servers' state hashes changed.
+    /// The fleet's record, its data keys, its artifacts or its clock changed.
     Fleet,
+    /// A voter reported its state hash.
+    StateHash,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
     /// Another record changed, such as an enrolment token. No controller depends on it.
@@ -208,7 +210,12 @@ impl State {
         let clusters = changes.iter().filter_map(|change| match change {
             Change::Cluster(id) | Change::InCluster(id) => Some(id.clone()),
             Change::Node(id) => Some(self.nodes.get(id)?.placement()?.cluster.clone()),
-            Change::Server(_) | Change::Event(_) | Change::Fleet | Change::TokenGone(_) | Change::Other => None,
+            Change::Server(_)
+            | Change::Event(_)
+            | Change::Fleet
+            | Change::StateHash
+            | Change::TokenGone(_)
+            | Change::Other => None,
         });
         let clusters: BTreeSet<ClusterId> = clusters.collect();
         changes.retain(|change| !matches!(change, Change::InCluster(_)));

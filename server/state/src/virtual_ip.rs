@@ -238,6 +238,7 @@ impl State {
             | Change::Server(_)
             | Change::Event(_)
             | Change::Fleet
+            | Change::StateHash
             | Change::TokenGone(_)
             | Change::Other => None,
         });

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_state::{Reason, State, limits};
+use muster_state::{Change, CommandEnvelope, Reason, State, limits};
 use sha2::{Digest as _, Sha256};
 
 use crate::world::{self, World, servers::compare};
@@ -23,6 +23,13 @@ fn divergence_events(world: &World) -> Vec<Option<u64>> {
 
 fn report_digest(server: u64, digest: u8) -> muster_state::command::CompareState {
     compare(server, 256, digest)
+}
+
+#[test]
+fn state_hash_report_wakes_no_cluster() {
+    let changes = voters(3).command(CommandEnvelope { request: None, command: report_digest(1, 7).into() }).changes;
+    assert_eq!(changes, [Change::StateHash]);
+    assert!(!changes.iter().any(Change::affects_all_clusters));
 }
 
 #[test]
@@ -109,7 +116,7 @@ fn replicas_compute_different_hashes_if_they_update_a_record_differently() {
     let node = world.state.nodes.keys().next().unwrap().clone();
     let traced = |state: &State| {
         let mut hash = Sha256::new();
-        state.hash_changed(&BTreeSet::from([muster_state::Change::Node(node.clone())]), &mut hash);
+        state.hash_changed(&BTreeSet::from([Change::Node(node.clone())]), &mut hash);
         hash.finalize()
     };
     let mut spoilt = world.state.clone();

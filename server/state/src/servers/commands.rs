@@ -84,7 +84,7 @@ impl CompareState {
             state.comparisons.pop_first();
         }
         emit_divergence_events(state, index, &before, &after);
-        state.changes.push(Change::Fleet);
+        state.changes.push(Change::StateHash);
         Ok(())
     }
 }

@@ -71,7 +71,12 @@ impl Scope {
             }
             Change::Server(id) => vec![(Kind::Server, id.to_string())],
             Change::TokenGone(id) => vec![(Kind::Token, id.to_string())],
-            Change::Cluster(_) | Change::InCluster(_) | Change::Event(_) | Change::Fleet | Change::Other => Vec::new(),
+            Change::Cluster(_)
+            | Change::InCluster(_)
+            | Change::Event(_)
+            | Change::Fleet
+            | Change::StateHash
+            | Change::Other => Vec::new(),
         };
         named.retain(|(kind, _)| self.kinds.contains(kind));
         named
