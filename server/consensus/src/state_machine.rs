@@ -316,7 +316,9 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<M> {
         // Copy the state, so that entries can be applied while the snapshot is encoded and written.
-        let current = Some(Box::new(self.shared.read().clone()));
+        // On Raft's thread, copying a large state would delay the heartbeats.
+        let shared = self.shared();
+        let current = Some(blocking(move || Box::new(shared.read().clone())).await);
         SnapshotBuilder { current, snapshots: self.snapshots.clone(), saved: self.saved.clone() }
     }
 

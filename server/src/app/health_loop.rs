@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use muster_consensus::{Role, Status};
-use muster_state::record::Role as NodeRole;
+use muster_state::{ClusterId, record::Role as NodeRole};
 use muster_trust::{IdentityCell, Peer};
 use tokio::{sync::watch, time::interval};
 
@@ -12,7 +12,10 @@ use crate::{
     clusters::wire::condition,
     sessions::Sessions,
     store::StateStore,
-    telemetry::{fleet::FleetSampler, metrics},
+    telemetry::{
+        fleet::{FleetSampler, record_maintenance},
+        metrics,
+    },
     web::{self, Check, HealthReporter},
 };
 
@@ -104,19 +107,35 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
             let apart = store.read(|state| 1 + state.nodes.len() / NODES_PER_SCAN_SECOND).min(SCAN_INTERVAL_MAX_S);
             if look.is_multiple_of(apart) {
                 let fleet_ms = store.now_ms();
-                store.read(|state| {
-                    sampler.sample(state, fleet_ms);
-                    let clusters = state.clusters.values();
-                    sampler.record_conditions(
-                        clusters.map(|it| (it.spec.name.as_str(), condition::of_cluster(state, it, fleet_ms))),
-                    );
-                });
+                store.read(|state| sampler.sample(state, fleet_ms));
+                sample_clusters(&store, &mut sampler, fleet_ms);
                 connected(&store, &sessions);
             } else {
                 store.read(|state| sampler.count_events(state));
             }
         }
     }
+}
+
+/// Records the clusters' conditions and maintenance. Reads one cluster at a time, because Raft's
+/// thread waits for each read before it applies an entry.
+fn sample_clusters(store: &StateStore, sampler: &mut FleetSampler, now_ms: u64) {
+    let clusters: Vec<(ClusterId, String)> =
+        store.read(|state| state.clusters.values().map(|it| (it.id.clone(), it.spec.name.clone())).collect());
+    let (mut conditions, mut stopped, mut moved_ms) = (Vec::new(), 0, Vec::new());
+    for (id, name) in &clusters {
+        store.read(|state| {
+            let Some(cluster) = state.clusters.get(id) else { return };
+            conditions.push((name.as_str(), condition::of_cluster(state, cluster, now_ms)));
+            match state.plan_maintenance(cluster, now_ms.max(state.now_ms)) {
+                Some(plan) if plan.blocking_wait(cluster).is_some() => stopped += 1,
+                Some(plan) if plan.expects_progress() => moved_ms.push(cluster.maintenance.moved_ms),
+                Some(_) | None => {}
+            }
+        });
+    }
+    sampler.record_conditions(conditions);
+    record_maintenance(stopped, moved_ms.into_iter().min());
 }
 
 /// Runs the readiness checks. `silence` is the time since a quorum was last confirmed.

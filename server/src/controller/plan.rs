@@ -77,19 +77,11 @@ pub struct PlanInput<'a> {
     pub now_ms: u64,
     /// Checks whether a node's agent is connected to a live server.
     pub is_attached: &'a dyn Fn(&Node) -> bool,
-    /// Whether this planning pass also runs the periodic checks, such as the scan for expired
-    /// tokens.
-    pub sweeps: bool,
 }
 
-/// Returns all actions that are due, in order.
-pub fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
-    let mut planned = Vec::new();
-    if view.sweeps && Sweep::is_due(view.state, view.now_ms) {
-        planned.push(PlannedAction::propose(Sweep {}));
-    }
-    planned.extend(view.state.clusters.values().flat_map(|cluster| plan_cluster(view, cluster)));
-    planned
+/// Returns the action that removes expired records, if there are any. Scans all nodes and tokens.
+pub(super) fn plan_sweep(state: &State, now_ms: u64) -> Option<PlannedAction> {
+    Sweep::is_due(state, now_ms).then(|| PlannedAction::propose(Sweep {}))
 }
 
 /// Returns the actions that are due in one cluster, in order.

@@ -7,12 +7,13 @@ use std::{
 };
 
 use muster_state::{
+    ClusterId,
     command::RecordClock,
     record::{Node, Purpose},
 };
 use tokio::task::JoinSet;
 
-use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan, plan_cluster};
+use super::plan::{PlanInput, PlannedAction, end_streams_of_lost_servers, plan_cluster, plan_sweep};
 use crate::etcd_backup;
 use crate::{
     context::{OperationError, Server},
@@ -78,27 +79,35 @@ fn next_pause(before: Duration, Planning { took, nodes, found_work }: Planning) 
 async fn reconcile(server: &Server, due: DueClusters, silent: &mut BTreeMap<u64, Instant>) -> Planning {
     let live = live_servers(&server.store);
     let (started, now_ms, clock_ms) = (Instant::now(), server.store.now_ms(), server.store.clock_ms());
-    let (planned, nodes) = server.store.read(|state| {
+    let mut planned: Vec<PlannedAction> = Vec::new();
+    let clusters: BTreeSet<ClusterId> = server.store.read(|state| {
         // Propose only this command, so that nothing is planned with a wrong wall-clock time.
         if let Some(command) = RecordClock::due(state, now_ms, clock_ms) {
-            return (vec![PlannedAction::Propose(Box::new(command.into()))], state.nodes.len());
+            planned.push(PlannedAction::propose(command));
+            return BTreeSet::new();
         }
-        let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
-        let view = PlanInput { state, now_ms, is_attached, sweeps: due == DueClusters::All };
         let missed = state.servers.keys().filter(|id| !live.contains(id));
         *silent = missed.map(|id| (*id, silent.get(id).copied().unwrap_or(started))).collect();
-        if let DueClusters::Only(ids) = &due {
-            let clusters = ids.iter().filter_map(|id| state.clusters.get(id));
-            let planned: Vec<PlannedAction> = clusters.flat_map(|cluster| plan_cluster(view, cluster)).collect();
-            return (planned, ids.iter().flat_map(|id| state.nodes_of(id)).count());
+        if let DueClusters::Only(ids) = due {
+            return ids;
         }
-        let mut planned = plan(view);
+        planned.extend(plan_sweep(state, now_ms));
         if !silent.is_empty() {
             let lost = silent.iter().filter(|(_, since)| since.elapsed() >= LOST_AFTER);
             planned.extend(end_streams_of_lost_servers(state, &lost.map(|(id, _)| *id).collect()));
         }
-        (planned, state.nodes.len())
+        state.clusters.keys().cloned().collect()
     });
+    let mut nodes = 0;
+    // One read per cluster, because Raft's thread waits for each read before it applies an entry.
+    for id in &clusters {
+        server.store.read(|state| {
+            let Some(cluster) = state.clusters.get(id) else { return };
+            let is_attached = &|node: &Node| node.attached.is_some_and(|at| live.contains(&at.server));
+            planned.extend(plan_cluster(PlanInput { state, now_ms, is_attached }, cluster));
+            nodes += state.nodes_of(id).count();
+        });
+    }
     let planning = Planning { took: started.elapsed(), nodes, found_work: !planned.is_empty() };
     // Propose concurrently, so that the batcher puts the commands into one log entry. Each command
     // checks its own preconditions. The tasks end with the term.

@@ -52,7 +52,7 @@ impl FleetSampler {
     pub fn sample(&mut self, state: &State, now_ms: u64) {
         nodes(state, now_ms.max(state.now_ms));
         health(state, now_ms.max(state.now_ms));
-        maintenance(state, now_ms.max(state.now_ms));
+        maintenance(state);
         locks(state);
         snapshots(state);
         backups(state, now_ms.max(state.now_ms));
@@ -151,19 +151,17 @@ fn health(state: &State, now_ms: u64) {
     }
 }
 
-fn maintenance(state: &State, now_ms: u64) {
+fn maintenance(state: &State) {
     let upgrades = state.clusters.values().filter(|cluster| cluster.maintenance.running().is_some());
     gauge!(names::CLUSTER_UPGRADES).set(count_value(upgrades.count()));
     let cordoned = state.nodes.values().filter(|node| node.maintenance.cycle.is_some());
     gauge!(names::NODES_CORDONED).set(count_value(cordoned.count()));
-    let all: Vec<_> =
-        state.clusters.values().filter_map(|it| Some((it, state.plan_maintenance(it, now_ms)?))).collect();
-    let stopped = all.iter().filter(|(cluster, maintenance_plan)| maintenance_plan.blocking_wait(cluster).is_some());
-    gauge!(names::MAINTENANCE_STOPPED).set(count_value(stopped.count()));
-    let moving = all.iter().filter(|(cluster, maintenance_plan)| {
-        maintenance_plan.expects_progress() && maintenance_plan.blocking_wait(cluster).is_none()
-    });
-    let moved_ms = moving.map(|(cluster, _)| cluster.maintenance.moved_ms).min();
+}
+
+/// Records how many clusters' maintenance needs a user, and the oldest last progress of the others,
+/// in Unix milliseconds.
+pub fn record_maintenance(stopped: usize, moved_ms: Option<u64>) {
+    gauge!(names::MAINTENANCE_STOPPED).set(count_value(stopped));
     gauge!(names::MAINTENANCE_MOVED).set(seconds(moved_ms.unwrap_or_default()));
 }
 

@@ -55,6 +55,23 @@ fn state_read_inside_another_state_read_panics_in_debug_builds() {
 }
 
 #[tokio::test]
+async fn other_tasks_run_while_the_state_is_copied_for_a_snapshot() {
+    let home = tempfile::tempdir().unwrap();
+    let mut machine = mk_machine(&home);
+    let shared = machine.shared();
+    let ((lock, locked), (release, released)) = (std::sync::mpsc::channel(), std::sync::mpsc::channel());
+    let writer = std::thread::spawn(move || {
+        let _guard = shared.write();
+        lock.send(()).unwrap();
+        released.recv_timeout(std::time::Duration::from_secs(40))
+    });
+    locked.recv().unwrap();
+    tokio::spawn(async move { release.send(()) });
+    take_snapshot(&mut machine).await;
+    assert_eq!(writer.join().unwrap(), Ok(()));
+}
+
+#[tokio::test]
 async fn commands_without_a_proposal_id_are_always_applied() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);

@@ -14,7 +14,7 @@ use muster_state::{
     testing::done,
 };
 
-use super::{PlanInput, PlannedAction, plan};
+use super::{PlanInput, PlannedAction, plan_cluster, plan_sweep};
 
 mod etcd;
 mod imported;
@@ -171,7 +171,7 @@ impl World {
 
     fn plan(&self) -> Vec<PlannedAction> {
         let is_attached = &|node: &Node| self.attached.contains(&node.id);
-        plan(PlanInput { state: &self.state, now_ms: self.now_ms, is_attached, sweeps: true })
+        plan(PlanInput { state: &self.state, now_ms: self.now_ms, is_attached })
     }
 
     /// Plans and executes actions until the plan is empty.
@@ -279,6 +279,12 @@ impl World {
     }
 }
 
+/// Returns all actions that are due, in order.
+fn plan(view: PlanInput<'_>) -> Vec<PlannedAction> {
+    let of_clusters = view.state.clusters.values().flat_map(|cluster| plan_cluster(view, cluster));
+    plan_sweep(view.state, view.now_ms).into_iter().chain(of_clusters).collect()
+}
+
 #[test]
 fn fleet_becomes_ready_with_single_init_and_serial_etcd_joins() {
     let mut world = World::new("v1.36.2", 3, 8);
@@ -380,7 +386,7 @@ fn no_work_is_planned_for_nodes_whose_identity_is_unverified_after_a_restore() {
         world.state.nodes.values_mut().for_each(|node| node.identity.generation = 0);
         world.now_ms += 3_600_000;
         let is_attached = |node: &Node| world.attached.contains(&node.id);
-        let view = PlanInput { state: &world.state, now_ms: world.now_ms, is_attached: &is_attached, sweeps: true };
+        let view = PlanInput { state: &world.state, now_ms: world.now_ms, is_attached: &is_attached };
         let planned = plan(view);
         let idle =
             |one: &PlannedAction| matches!(command(one), Some(Command::Sweep(_) | Command::EvaluatePreflight(_)));
