@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use kube::Client;
 use muster_cluster::Relabel;
 use muster_state::{
@@ -147,14 +148,14 @@ impl Link<'_> {
         let approves = cluster.spec.csr_approval().is_handled_by_muster();
         let (nodes_listed, requests_listed) = (CancellationToken::new(), CancellationToken::new());
         let work = async {
-            tokio::try_join!(
+            let controllers: Vec<BoxFuture<'_, Result<Infallible, LinkError>>> = vec![
                 Box::pin(watch.run(client.clone(), &server.store, id, &nodes_listed)),
-                nodes::relabel(client.clone(), &server.store, id, &mut self.relabel),
-                only_if(approves, Box::pin(csr::watch(client.clone(), &server.store, id, &requests_listed))),
+                Box::pin(nodes::relabel(client.clone(), &server.store, id, &mut self.relabel)),
+                Box::pin(only_if(approves, Box::pin(csr::watch(client.clone(), &server.store, id, &requests_listed)))),
                 Box::pin(super::node_deletion::reconcile(&client, &server.store, id)),
-                tokens::reconcile(client.clone(), server, id),
-                certificates::reconcile(client.clone(), server, id),
-                token_drift::reconcile(client.clone(), server, id),
+                Box::pin(tokens::reconcile(client.clone(), server, id)),
+                Box::pin(certificates::reconcile(client.clone(), server, id)),
+                Box::pin(token_drift::reconcile(client.clone(), server, id)),
                 Box::pin(manifests::reconcile(server, id)),
                 Box::pin(settings::run(&client, server, id)),
                 Box::pin(maintenance::kubernetes::reconcile(&client, server, id, &shared.nodes)),
@@ -162,7 +163,7 @@ impl Link<'_> {
                 Box::pin(maintenance::kubernetes::probe::reconcile(&client, server, id)),
                 Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),
                 Box::pin(heartbeat(shared, &access, &client)),
-                only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired))),
+                Box::pin(only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired)))),
                 Box::pin(async {
                     nodes_listed.cancelled().await;
                     if approves {
@@ -172,8 +173,10 @@ impl Link<'_> {
                     record(shared, LinkCondition::Connected, route).await;
                     cluster_info::reconcile(&client, &anonymous, server, id).await
                 }),
-            )
-            .map(|(never, ..)| never)
+            ];
+            // Unlike `try_join!`, this polls only the controller that was woken.
+            let mut running = FuturesUnordered::from_iter(controllers);
+            running.next().await.unwrap_or(Err(LinkError::Renewal))
         };
         let has_policies = |_: &State, cluster: &Cluster| rbac_install::has_policies(cluster);
         tokio::select! {
