@@ -15,12 +15,20 @@ use std::{
 /// # Errors
 /// Returns any I/O error. The file is never left partially written.
 pub fn replace(path: &Path, mode: u32, content: &[u8]) -> io::Result<()> {
+    replace_vectored(path, mode, &[content])
+}
+
+/// Replaces a file like [`replace`], with the concatenation of `parts`.
+///
+/// # Errors
+/// Returns any I/O error. The file is never left partially written.
+pub fn replace_vectored(path: &Path, mode: u32, parts: &[&[u8]]) -> io::Result<()> {
     let temporary = temporary_for(path);
     // A crash may have left a temporary file with a different mode.
     remove(&temporary)?;
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary)?;
     let written = keep_owner(&file, if path.exists() { path } else { parent_dir(path) })
-        .and_then(|()| file.write_all(content))
+        .and_then(|()| parts.iter().try_for_each(|part| file.write_all(part)))
         // The umask may have cleared mode bits at creation.
         .and_then(|()| file.set_permissions(fs::Permissions::from_mode(mode)))
         .and_then(|()| file.sync_all())

@@ -59,7 +59,7 @@ async fn fill<M: Machine>(
     let last_membership = StoredMembership::new(Some(last), single_voter(id, peer));
     let meta = SnapshotMeta { last_log_id: Some(last), last_membership };
     let state = machine.to_snapshot().map_err(OpenError::Settings)?;
-    let state = codec::render_state::<M>(&ClientSessions::default(), &BTreeSet::new(), &state)?;
+    let state = codec::render_state::<M>(&ClientSessions::default(), &BTreeSet::new(), state)?;
     let snapshot = Snapshot { index: INDEX, meta: codec::render_meta(&meta), state };
     let snapshots = Snapshots::open(directory.snapshots()?)?;
     // Save the snapshot first: a purged log must never exist without its snapshot.

@@ -16,11 +16,10 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use muster_common::errors::format_chain;
+use muster_common::{errors::format_chain, files};
 use sha2::{Digest as _, Sha256};
 
 use super::Error;
-use super::directory::replace_file;
 
 /// The version of the snapshot format described in the module documentation.
 pub const FORMAT: u32 = 1;
@@ -78,9 +77,11 @@ impl Snapshots {
     /// # Errors
     /// Returns [`Error::TooLarge`] if the snapshot exceeds [`FILE_BYTES_MAX`], or [`Error::Io`].
     pub fn save(&self, snapshot: &Snapshot) -> Result<(), Error> {
-        let bytes = render(snapshot)?;
+        let (head, digest) = frame(snapshot)?;
+        let path = self.directory.join(file_name(snapshot.index));
         let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
-        replace_file(&self.directory.join(file_name(snapshot.index)), &bytes)?;
+        let parts = [head.as_slice(), snapshot.state.as_slice(), digest.as_slice()];
+        files::replace_vectored(&path, 0o600, &parts).map_err(Error::io("replace", &path))?;
         for index in self.indices()?.into_iter().rev().skip(RETAINED) {
             self.remove(&file_name(index))?;
         }
@@ -132,7 +133,8 @@ impl Snapshots {
     fn read(&self, index: u64) -> Result<Snapshot, Error> {
         let path = self.directory.join(file_name(index));
         let file = File::open(&path).map_err(Error::io("open", &path))?;
-        let mut bytes = Vec::new();
+        let length = file.metadata().map_err(Error::io("read", &path))?.len().min(FILE_BYTES_MAX);
+        let mut bytes = Vec::with_capacity(usize::try_from(length).unwrap_or_default());
         file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(Error::io("read", &path))?;
         parse(&path, index, bytes)
     }
@@ -164,24 +166,22 @@ fn index_of(name: &str) -> Option<u64> {
     (digits.len() == 20).then(|| digits.parse().ok()).flatten()
 }
 
-fn render(snapshot: &Snapshot) -> Result<Vec<u8>, Error> {
+/// Returns the file's bytes before and after the state, which is too large to copy.
+fn frame(snapshot: &Snapshot) -> Result<(Vec<u8>, [u8; DIGEST_BYTES]), Error> {
     let length = HEAD_BYTES + snapshot.meta.len() + snapshot.state.len() + DIGEST_BYTES;
     let meta_length = u32::try_from(snapshot.meta.len()).ok().filter(|_| length as u64 <= FILE_BYTES_MAX);
     let Some(meta_length) = meta_length else {
         let limit = usize::try_from(FILE_BYTES_MAX).unwrap_or(usize::MAX);
         return Err(Error::TooLarge { what: "a snapshot", bytes: length, limit });
     };
-    let mut bytes = Vec::with_capacity(length);
-    bytes.extend_from_slice(MAGIC);
+    let mut bytes = MAGIC.to_vec();
     bytes.extend_from_slice(&FORMAT.to_be_bytes());
     bytes.extend_from_slice(&snapshot.index.to_be_bytes());
     bytes.extend_from_slice(&meta_length.to_be_bytes());
     bytes.extend_from_slice(&(snapshot.state.len() as u64).to_be_bytes());
     bytes.extend_from_slice(&snapshot.meta);
-    bytes.extend_from_slice(&snapshot.state);
-    let digest = Sha256::digest(&bytes);
-    bytes.extend_from_slice(&digest);
-    Ok(bytes)
+    let digest = Sha256::new().chain_update(&bytes).chain_update(&snapshot.state).finalize();
+    Ok((bytes, digest.into()))
 }
 
 fn parse(path: &Path, index: u64, mut bytes: Vec<u8>) -> Result<Snapshot, Error> {
@@ -203,9 +203,8 @@ fn parse(path: &Path, index: u64, mut bytes: Vec<u8>) -> Result<Snapshot, Error>
         return Err(Error::damaged(what, "its header does not match its contents"));
     }
     bytes.truncate(bytes.len() - DIGEST_BYTES);
-    let state = bytes.split_off(HEAD_BYTES + head.meta_length);
-    let meta = bytes.split_off(HEAD_BYTES);
-    Ok(Snapshot { index, meta, state })
+    let meta = bytes.drain(..HEAD_BYTES + head.meta_length).skip(HEAD_BYTES).collect();
+    Ok(Snapshot { index, meta, state: bytes })
 }
 
 struct Head {

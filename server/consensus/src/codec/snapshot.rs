@@ -44,7 +44,7 @@ struct SessionForm<R> {
 pub(crate) fn render_state<M: Machine>(
     sessions: &ClientSessions<M>,
     left: &BTreeSet<u64>,
-    machine: &[u8],
+    mut machine: Vec<u8>,
 ) -> Result<Vec<u8>, Error> {
     let form = |session: &Session<M::Reply>| SessionForm {
         generation: session.generation,
@@ -55,7 +55,8 @@ pub(crate) fn render_state<M: Machine>(
     let header = serde_json::to_vec(&HeaderForm { format: FORMAT, left: left.clone(), sessions: forms });
     let header = header.map_err(|error| Error::form("a reply", describe_json_error(&error)))?;
     let length = u32::try_from(header.len()).map_err(|_| Error::form("the replies", "too large"))?;
-    Ok([MAGIC.as_slice(), &length.to_be_bytes(), &header, machine].concat())
+    machine.splice(..0, [MAGIC.as_slice(), &length.to_be_bytes(), &header].concat());
+    Ok(machine)
 }
 
 /// The parts of a snapshot's state: client sessions, former members and state machine bytes.
@@ -99,10 +100,18 @@ mod tests {
         let header = format!(r#"{{"format":2,"left":[3],"sessions":{sessions}}}"#);
         let length = u32::try_from(header.len()).unwrap().to_be_bytes();
         let stored = [b"MUSTHEAD".as_slice(), &length, header.as_bytes(), b"machine"].concat();
-        assert_eq!(render_state(&mk_sessions(), &[3].into(), b"machine").unwrap(), stored);
+        assert_eq!(render_state(&mk_sessions(), &[3].into(), b"machine".to_vec()).unwrap(), stored);
         let (sessions, left, machine) = parse_state::<TestMachine>(&stored).unwrap();
         assert_eq!((&left, machine), (&[3].into(), b"machine".as_slice()));
-        assert_eq!(render_state(&sessions, &left, machine).unwrap(), stored);
+        assert_eq!(render_state(&sessions, &left, machine.to_vec()).unwrap(), stored);
+    }
+
+    #[test]
+    fn rendering_reuses_the_buffer_of_the_state() {
+        let machine = Vec::with_capacity(4096);
+        let buffer = machine.as_ptr();
+        let rendered = render_state(&mk_sessions(), &BTreeSet::new(), machine).unwrap();
+        assert_eq!(rendered.as_ptr(), buffer);
     }
 
     #[test]

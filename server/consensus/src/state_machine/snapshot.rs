@@ -39,7 +39,7 @@ impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
             let machine = current.machine.to_snapshot().map_err(|detail| codec::Error::form("the state", detail))?;
             // Each copy of the state adds to the server's peak memory.
             drop(current.machine);
-            codec::render_state(&current.sessions, &current.left, &machine)
+            codec::render_state(&current.sessions, &current.left, machine)
         });
         let state = rendered.await.map_err(io::Error::other)?;
         let state = save(self.snapshots.clone(), &meta, state).await;

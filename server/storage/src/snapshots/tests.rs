@@ -6,6 +6,10 @@ fn mk_snapshot(index: u64) -> Snapshot {
     Snapshot { index, meta: b"meta".to_vec(), state: format!("state at {index}").into_bytes() }
 }
 
+fn render(snapshot: &Snapshot) -> Result<Vec<u8>, Error> {
+    frame(snapshot).map(|(head, digest)| [head, snapshot.state.clone(), digest.to_vec()].concat())
+}
+
 fn mk_saved(indices: &[u64]) -> (tempfile::TempDir, Snapshots) {
     let temp_dir = tempfile::tempdir().unwrap();
     let snapshots = Snapshots::open(temp_dir.path().to_owned()).unwrap();
@@ -115,6 +119,14 @@ fn format_1_encoding_is_stable() {
             "68ca61c588581a827d1cd0d157287408415a736c551b9e31f98122b6d9307cac",
         ),
     );
+}
+
+#[test]
+fn parsing_does_not_copy_the_state() {
+    let bytes = render(&mk_snapshot(7)).unwrap();
+    let buffer = bytes.as_ptr();
+    let parsed = parse(Path::new("x"), 7, bytes).unwrap();
+    assert_eq!(parsed.state.as_ptr(), buffer);
 }
 
 proptest! {
