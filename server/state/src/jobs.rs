@@ -50,6 +50,8 @@ impl State {
         self.last_job += 1;
         let job = fill(Job::new(JobId::numbered(self.last_job), node, kind, self.now_ms));
         if let Some(node) = self.nodes.get_mut(node) {
+            // Spare capacity would add up over all nodes.
+            node.jobs.reserve_exact(1);
             node.jobs.push(job);
         }
         self.refresh_node(node);
