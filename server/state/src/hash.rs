@@ -46,7 +46,7 @@ impl State {
             );
         }
         add_part(hash, part, &self.clusters);
-        add_part(hash, part, &self.nodes);
+        add_part(hash, part, self.nodes.keys().zip(self.nodes.values()));
         add_part(hash, part, &self.removed_nodes);
         add_part(hash, part, self.operations.values().flatten());
         add_part(hash, part, &self.enrolment_tokens);

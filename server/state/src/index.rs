@@ -84,7 +84,7 @@ impl State {
     /// Adds a node and indexes it.
     pub(crate) fn put_node(&mut self, node: Node) {
         self.index.add(&node);
-        self.nodes.insert(node.id.clone(), node);
+        self.nodes.insert(node);
     }
 
     /// Removes a node from the state and the index, and returns it.

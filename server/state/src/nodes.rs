@@ -6,3 +6,4 @@ pub(crate) mod health;
 pub(crate) mod messages;
 pub(crate) mod power;
 pub mod record;
+pub mod table;

@@ -182,8 +182,7 @@ impl State {
     /// Blocks the restore if an old control plane cannot be stopped. Stopping only some would cause
     /// an outage that no restore follows.
     fn cannot_stop_all(&self, cluster: &Cluster, restore: &Restore) -> Option<RestoreProgress> {
-        let forgotten =
-            || restore.stopping.iter().find(|id| !self.nodes.contains_key(*id)).map(|id| self.forgotten(id));
+        let forgotten = || restore.stopping.iter().find(|id| !self.nodes.contains_key(id)).map(|id| self.forgotten(id));
         self.old_control_planes(cluster).find_map(cannot_stop).or_else(forgotten)
     }
 

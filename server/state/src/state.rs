@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use crate::nodes::derive_phase;
+use crate::nodes::{derive_phase, table::NodeTable};
 use crate::{
     ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Reason, Refusal, Reply, TokenId, TypedCommand,
     audit::Action,
@@ -105,7 +105,7 @@ pub struct State {
     /// The clusters, by ID.
     pub clusters: BTreeMap<ClusterId, Cluster>,
     /// The machines, by ID.
-    pub nodes: BTreeMap<NodeId, Node>,
+    pub nodes: NodeTable,
     /// The machines that were removed or denied, by their former ID.
     pub removed_nodes: BTreeMap<NodeId, RemovedNode>,
     /// The SHA-256 digests of device keys (keys kept in a machine's TPM or firmware) that were seen

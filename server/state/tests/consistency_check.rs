@@ -124,3 +124,12 @@ fn replicas_compute_different_hashes_if_they_update_a_record_differently() {
     assert_ne!(traced(&spoilt), traced(&world.state));
     assert_eq!(traced(&world.state), traced(&world.state.clone()));
 }
+
+#[test]
+fn clone_of_the_state_shares_a_node_until_it_changes() {
+    let state = voters(1).state.clone();
+    let (mut copy, id) = (state.clone(), state.nodes.keys().next().unwrap());
+    assert!(std::ptr::eq(state.nodes.get(id).unwrap(), copy.nodes.get(id).unwrap()));
+    copy.nodes.get_mut(id).unwrap().failures += 1;
+    assert_eq!(state.nodes[id].failures + 1, copy.nodes[id].failures);
+}

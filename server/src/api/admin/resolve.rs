@@ -88,8 +88,7 @@ pub(super) fn find_nodes<'a>(
     if !named.is_empty() || text.len() < PREFIX_MIN {
         return Ok(named);
     }
-    let from = state.nodes.range(NodeId::from(text)..);
-    let starting = from.map(|(_, node)| node).take_while(|node| node.id.as_str().starts_with(text));
+    let starting = state.nodes.values_from(NodeId::from(text)).take_while(|node| node.id.as_str().starts_with(text));
     let mut found: Vec<&Node> = starting.filter(is_visible).collect();
     if let [only] = found[..] {
         // The prefix is ambiguous if it is also another node's hostname or serial number.

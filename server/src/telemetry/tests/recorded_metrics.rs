@@ -53,7 +53,9 @@ fn mk_node(id: &str, role: Option<Role>, timeline: &[(Phase, u64)]) -> Node {
 
 fn mk_state(nodes: Vec<Node>) -> State {
     let mut state = State::default();
-    state.nodes.extend(nodes.into_iter().map(|node| (node.id.clone(), node)));
+    for node in nodes {
+        state.nodes.insert(node);
+    }
     state
 }
 

@@ -108,12 +108,11 @@ fn has_expired(node: &Node, now_ms: u64) -> impl Fn(&Job) -> bool + use<> {
 
 fn cancel_expired_orders(state: &mut State, now_ms: u64) {
     let why = msg::disconnected_too_long();
-    let mut disconnected = Vec::new();
-    for node in state.nodes.values_mut().filter(|node| node.jobs.iter().any(has_expired(node, now_ms))) {
-        node.withdraw_jobs(has_expired(node, now_ms), why.clone(), now_ms);
-        disconnected.push(node.id.clone());
-    }
-    for id in disconnected {
+    let disconnected = state.nodes.values().filter(|node| node.jobs.iter().any(has_expired(node, now_ms)));
+    for id in disconnected.map(|node| node.id.clone()).collect::<Vec<_>>() {
+        if let Some(node) = state.nodes.get_mut(&id) {
+            node.withdraw_jobs(has_expired(node, now_ms), why.clone(), now_ms);
+        }
         state.node_event(true, Reason::JobCancelled, msg::waiting_jobs_cancelled(&why), &id);
         state.refresh_node(&id);
     }

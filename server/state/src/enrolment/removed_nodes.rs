@@ -64,7 +64,7 @@ impl State {
         let duplicates = self.waiting_like(&removed.hardware).map(|machine| &machine.id);
         let of_key = removed.keys.iter().filter_map(|key| self.index.by_key(key));
         let waits = |id: &&NodeId| {
-            let node = self.nodes.get(*id);
+            let node = self.nodes.get(id);
             node.is_some_and(|node| matches!(node.approval_status, ApprovalStatus::Pending { .. }))
         };
         let like: BTreeSet<NodeId> = duplicates.chain(of_key).filter(waits).cloned().collect();

@@ -144,7 +144,7 @@ impl State {
     fn invalidate_nodes(&mut self) {
         // A pending machine enrols again by itself. Denied and locked machines must be kept.
         self.nodes
-            .retain(|_, node| node.locked.is_some() || !matches!(node.approval_status, ApprovalStatus::Pending { .. }));
+            .retain(|node| node.locked.is_some() || !matches!(node.approval_status, ApprovalStatus::Pending { .. }));
         for node in self.nodes.values_mut().filter(|node| node.placement().is_some()) {
             node.identity = invalidated_identity(&node.identity);
             (node.attached, node.probed_ms) = (None, None);

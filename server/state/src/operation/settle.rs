@@ -93,7 +93,7 @@ impl State {
     /// Opens operations for the work that Muster has started on `nodes` by itself.
     fn track_unrequested(&mut self, cluster: &ClusterId, nodes: &BTreeSet<NodeId>) {
         for kind in Kind::VARIANTS {
-            let has_started = |id: &&NodeId| self.nodes.get(*id).is_some_and(|it| kind.work().has_started(self, it));
+            let has_started = |id: &&NodeId| self.nodes.get(id).is_some_and(|it| kind.work().has_started(self, it));
             let started: BTreeSet<NodeId> = nodes.iter().filter(has_started).cloned().collect();
             if !started.is_empty() {
                 self.track(*kind, cluster, started);

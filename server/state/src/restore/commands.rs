@@ -107,7 +107,7 @@ impl RestoreCluster {
         restore.powered_off.extend(forgotten.map(|(id, _)| id.clone()));
         restore.powered_off.retain(|id| next.removed_nodes.contains_key(id));
         restore.powered_off_names.extend(unreachable);
-        let forgotten = restore.stopping.iter().filter(|id| !next.nodes.contains_key(*id));
+        let forgotten = restore.stopping.iter().filter(|id| !next.nodes.contains_key(id));
         restore.powered_off.extend(forgotten.cloned().collect::<Vec<NodeId>>());
         restore.stopping.retain(|id| next.nodes.contains_key(id));
         let (stage, node) = (restore.stage, restore.node.clone());

@@ -134,7 +134,7 @@ impl State {
                 node.maintenance.cycle = None;
             }
         });
-        let joining = old.iter().filter(|node| self.nodes.get(*node).is_some_and(|node| !node.has_joined()));
+        let joining = old.iter().filter(|node| self.nodes.get(node).is_some_and(|node| !node.has_joined()));
         joining.cloned().collect::<Vec<NodeId>>().iter().for_each(|node| self.forget_join(node));
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         if let Some(rollout) = cluster.maintenance.running_mut() {

@@ -93,7 +93,7 @@ fn differences(state: &State, other: &State) -> State {
     }
     let mut state = state.clone();
     of_map(&mut state.clusters, &other.clusters);
-    of_map(&mut state.nodes, &other.nodes);
+    state.nodes.retain(|node| other.nodes.get(&node.id) != Some(node));
     of_map(&mut state.removed_nodes, &other.removed_nodes);
     of_map(&mut state.enrolment_tokens, &other.enrolment_tokens);
     of_map(&mut state.bootstrap_tokens, &other.bootstrap_tokens);
@@ -391,7 +391,7 @@ fn came_back(before: &State, old: &NodeId, new: Option<&NodeId>, envelope: &Comm
 /// Checks that role, pool and name never change after admission, and that a joined node stays
 /// joined.
 fn check_placements(before: &State, after: &State) {
-    for (id, node) in &after.nodes {
+    for (id, node) in after.nodes.keys().zip(after.nodes.values()) {
         let Some(was) = before.nodes.get(id) else { continue };
         if let Some(place) = was.placement() {
             assert_eq!(node.placement(), Some(place), "the placement of {id} has changed");

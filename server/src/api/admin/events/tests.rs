@@ -91,7 +91,7 @@ fn events_are_filtered_by_cluster_node_and_time() {
 fn events_of_removed_node_are_found_by_id() {
     let mut state = mk_state();
     control_plane(&mut state, A, "cp-1");
-    state.nodes.clear();
+    state.nodes.retain(|_| false);
     let list_request = ListEventsRequest { node: A.into(), ..ListEventsRequest::default() };
     let page = Page::of(&state, &Filter::of(&state, UserScope::Fleet, list_request).unwrap(), 0);
     assert!(
