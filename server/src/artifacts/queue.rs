@@ -104,9 +104,10 @@ impl Queue {
     pub(super) async fn acquire(&self, own: (ClusterId, Rank)) -> Permit<'_> {
         let (is_worker, mut running) = (own.1 == Rank::Worker, self.running.subscribe());
         let permits = if is_worker { &self.worker_permits } else { &self.control_plane_permits };
+        let mut deadline = is_outranked(&running.borrow(), &own).then(|| Instant::now() + YIELD_MAX);
         let of_cluster = self.cluster_permits.get((own.0.clone(), is_worker)).await;
         let cluster_permit = of_cluster.acquire_owned().await.expect("the semaphore is never closed");
-        let (mut deadline, mut is_overdue) = (None::<Instant>, false);
+        let mut is_overdue = false;
         loop {
             let permit = permits.acquire().await.expect("the semaphore is never closed");
             if is_overdue || !is_outranked(&running.borrow_and_update(), &own) {
@@ -162,6 +163,11 @@ mod tests {
         let _stalled = queue.acquire((ClusterId::from("a"), Rank::Init)).await;
         let worker = timeout_at(started + 2 * YIELD_MAX, queue.acquire((ClusterId::from("a"), Rank::Worker))).await;
         assert!(started.elapsed() >= YIELD_MAX && !worker.unwrap().must_yield());
+
+        let started = Instant::now();
+        let download = |_| queue.acquire((ClusterId::from("a"), Rank::Worker)).map(drop);
+        futures_util::future::join_all((0..=CLUSTER_DOWNLOADS_MAX).map(download)).await;
+        assert!(started.elapsed() < 2 * YIELD_MAX, "the wait for the cluster's permits counts too");
     }
 
     #[tokio::test(start_paused = true)]

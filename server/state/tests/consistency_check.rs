@@ -96,7 +96,7 @@ fn changing_any_kind_of_record_changes_the_state_hash() {
     let before = sampled(&world.state);
     assert_eq!(sampled(&world.state.clone()), before);
     let spoil: [fn(&mut State); 6] = [
-        |state| state.nodes.values_mut().last().unwrap().attempt += 1,
+        |state| state.nodes.values_mut().next_back().unwrap().attempt += 1,
         |state| state.clusters.values_mut().last().unwrap().initialised ^= true,
         |state| state.enrolment_tokens.values_mut().last().unwrap().uses += 1,
         |state| state.servers.values_mut().last().unwrap().generation += 1,
