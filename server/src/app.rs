@@ -106,8 +106,9 @@ pub async fn serve(
     // Serve HTTP on the work threads, because 1,000 machines may download the agent at once.
     let entered = work.enter();
     tasks.spawn(web::serve(http, health.clone(), metrics, boot.clone().router(), shutdown.clone()));
+    tasks.spawn(shutdown.clone().run_until_cancelled_owned(health_loop::sample_fleet(stage.clone(), sessions.clone())));
     drop(entered);
-    let observing = health_loop::run(stage.clone(), sessions.clone(), reporter);
+    let observing = health_loop::run(stage.clone(), reporter);
     tasks.spawn(shutdown.clone().run_until_cancelled_owned(observing));
     let id = start.server();
     let unlocked = tokio::select! {

@@ -84,11 +84,10 @@ impl Stage {
     }
 }
 
-/// Reports health and metrics until the future is dropped.
-pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReporter) {
-    let (mut sampler, mut before, mut tick) =
-        (FleetSampler::default(), metrics::Raft::default(), interval(CHECK_INTERVAL));
-    for look in 0_usize.. {
+/// Reports health and Raft's metrics until the future is dropped.
+pub(super) async fn run(stage: Stage, reporter: HealthReporter) {
+    let (mut before, mut tick) = (metrics::Raft::default(), interval(CHECK_INTERVAL));
+    loop {
         tick.tick().await;
         let HealthInputs { sealed, store, own_identity, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
@@ -100,10 +99,22 @@ pub(super) async fn run(stage: Stage, sessions: Sessions, reporter: HealthReport
             checks.extend([certificate(&own_identity.peer(), store.clock_ms()), clock(status, now_ms())]);
         }
         reporter.report(checks);
-        if let (Some(store), Some(status)) = (store, status) {
+        if let Some(status) = status {
             let now = raft_metrics(&status);
             metrics::raft(&before, &now);
             before = now;
+        }
+    }
+}
+
+/// Records the fleet's metrics until the future is dropped. This scans all nodes, so it must not run on
+/// Raft's thread.
+pub(super) async fn sample_fleet(stage: Stage, sessions: Sessions) {
+    let (mut sampler, mut tick) = (FleetSampler::default(), interval(CHECK_INTERVAL));
+    for look in 0_usize.. {
+        tick.tick().await;
+        let store = stage.0.borrow().store.clone();
+        if let Some(store) = store {
             let apart = store.read(|state| 1 + state.nodes.len() / NODES_PER_SCAN_SECOND).min(SCAN_INTERVAL_MAX_S);
             if look.is_multiple_of(apart) {
                 let fleet_ms = store.now_ms();
