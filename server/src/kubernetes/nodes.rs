@@ -34,9 +34,11 @@ use super::{
 };
 use crate::{maintenance::kubernetes::drain::cordon, store::StateStore};
 
-/// The interval between checks for changes to a pool's labels or taints that have not yet been
+/// The least time between checks for changes to a pool's labels or taints that have not yet been
 /// applied to its Nodes.
 const RELABEL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often an unchanged cluster is searched for Nodes whose daily drift check is due.
+const RELABEL_IDLE_INTERVAL: Duration = Duration::from_secs(30);
 /// The label that kubeadm puts on control planes. Kubelets are not allowed to set it.
 const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
@@ -216,7 +218,7 @@ pub(crate) async fn relabel(
     cluster: &ClusterId,
     unfinished: &mut Option<Relabel>,
 ) -> Result<Infallible, LinkError> {
-    let api = Api::all(client);
+    let (api, mut watch) = (Api::all(client), store.watch_cluster(cluster));
     loop {
         *unfinished = store.read(|state| state.relabel_next(state.clusters.get(cluster)?, unfinished.as_ref()));
         match unfinished.clone() {
@@ -224,19 +226,30 @@ pub(crate) async fn relabel(
                 store.propose(RecordLabels { cluster: cluster.clone(), relabel }).await?;
                 *unfinished = None;
             }
-            None if restore_labels(&api, store, cluster).await? => {}
-            Some(_) | None => tokio::time::sleep(RELABEL_INTERVAL).await,
+            Some(_) => tokio::time::sleep(RELABEL_INTERVAL).await,
+            None => {
+                let now_ms = store.now_ms();
+                match store.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) {
+                    Some(due) if restore_labels(&api, store, cluster, due.clone()).await? => {}
+                    Some(_) => tokio::time::sleep(RELABEL_INTERVAL).await,
+                    None => {
+                        tokio::time::sleep(RELABEL_INTERVAL).await;
+                        let _stopped = watch.changed_or_elapsed(RELABEL_IDLE_INTERVAL).await;
+                    }
+                }
+            }
         }
     }
 }
 
 /// Reapplies missing pool labels and taints to the Nodes whose drift check is due. Returns `true`
-/// if a check was due and has completed.
-async fn restore_labels(api: &Api<Node>, store: &StateStore, cluster: &ClusterId) -> Result<bool, LinkError> {
-    let now_ms = store.now_ms();
-    let Some(relabel) = store.read(|state| state.labels_due(state.clusters.get(cluster)?, now_ms)) else {
-        return Ok(false);
-    };
+/// if the check has completed.
+async fn restore_labels(
+    api: &Api<Node>,
+    store: &StateStore,
+    cluster: &ClusterId,
+    relabel: Relabel,
+) -> Result<bool, LinkError> {
     let mut changed = Vec::new();
     let is_done = relabel_all(api, &relabel, &mut changed).await?;
     let set_again =
