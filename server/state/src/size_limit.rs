@@ -25,6 +25,13 @@ pub(crate) struct StateSize {
     since: u64,
 }
 
+impl StateSize {
+    /// Estimates the current size in bytes, up to the limit.
+    pub(crate) fn estimate(self) -> u64 {
+        self.bytes.saturating_add(self.since).min(limits::STATE_BYTES_MAX)
+    }
+}
+
 /// How a command affects the size of the state. This determines the state size above which the
 /// command is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

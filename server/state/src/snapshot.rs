@@ -44,8 +44,12 @@ pub enum SnapshotError {
 impl State {
     /// Serialises the whole state. Equal states produce equal bytes.
     pub fn to_snapshot(&self) -> Result<Vec<u8>, SnapshotError> {
-        serde_json::to_vec(&Out { version: self.version, state: self })
-            .map_err(|err| SnapshotError::Damaged(err.to_string()))
+        // A growing buffer would hold over twice the snapshot's size in memory. Unused capacity holds none.
+        let mut bytes =
+            Vec::with_capacity(usize::try_from(self.weight.estimate().saturating_mul(2)).unwrap_or_default());
+        serde_json::to_writer(&mut bytes, &Out { version: self.version, state: self })
+            .map_err(|err| SnapshotError::Damaged(err.to_string()))?;
+        Ok(bytes)
     }
 
     /// Deserialises a state from a snapshot and rebuilds its indexes.
