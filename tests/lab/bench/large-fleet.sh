@@ -111,7 +111,11 @@ upgrade() { request_upgrade "$1"; wait_for_upgrade "$1"; }                      
 for_clusters() { # FUNCTION LAST CONCURRENCY
   local first number job jobs=()
   for ((first = 1; first <= $3; first++)); do
-    for ((number = first; number <= $2; number += $3)); do "$1" "$number"; done &
+    {
+      # Users have their own computers. At equal priority, 200 commands that start at once keep a server off the CPU for over a second.
+      renice -n 19 -p "$BASHPID" >/dev/null
+      for ((number = first; number <= $2; number += $3)); do "$1" "$number"; done
+    } &
     jobs+=($!)
   done
   for job in "${jobs[@]}"; do wait "$job" || die "$1 failed for a cluster"; done
