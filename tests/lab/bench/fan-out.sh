@@ -24,13 +24,13 @@ traffic() { # sent|received HOST…
 }
 # Stands for a computer of its own, so it has priority over the machines.
 remote_muster() { MUSTER_CONFIG=$WORK/probe/config.toml in_lab nice -n -20 "$BIN/muster" "$@"; }
-# Prints a line per call: its start, its end, its exit code, and the MB that the leader has sent.
+# Prints a line per call: its start, its end, its exit code, the MB that the leader has sent, and those that all servers sent during the call.
 probe_status() { # LEADER
-  local start code
+  local start code before
   until [ -e "$WORK/formed" ]; do
-    start=$EPOCHREALTIME code=0
+    before=$(traffic sent "${HOSTS[@]}") start=$EPOCHREALTIME code=0
     remote_muster status >/dev/null 2>>"$WORK/status.log" || code=$?
-    echo "$start $EPOCHREALTIME $code $(traffic sent "$1")"
+    echo "$start $EPOCHREALTIME $code $(traffic sent "$1") $(calculate "$(traffic sent "${HOSTS[@]}") - $before")"
     sleep 2
   done
 }
@@ -38,6 +38,8 @@ record_probes() {
   awk '{ print $2 - $1 }' "$WORK/probes" | sort -g >"$WORK/latencies"
   record "muster status: median time, s" "$(awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }' "$WORK/latencies")"
   record "muster status: longest time, s" "$(tail -n 1 "$WORK/latencies")"
+  # After the downloads, the machines' work on the shared cores delays the calls, not the link.
+  record "muster status: longest time during a download, s" "$(awk '$5 > 1 && $2 - $1 > max { max = $2 - $1 } END { print max + 0 }' "$WORK/probes")"
   # 9 means that the fleet has problems.
   record "muster status: failed calls" "$(awk '$3 != 0 && $3 != 9' "$WORK/probes" | wc -l)"
   record "highest rate of the leader's link, Mbit/s" \
