@@ -43,7 +43,7 @@ use crate::context::{
 /// How long one call may download. The agent then calls again and queues behind the others, so that
 /// slow or stalled machines cannot hold all permits.
 const TIME_SLICE: Duration = Duration::from_secs(30);
-/// How long a download waits for a permit before the agent is told to try another server. It is
+/// How long a download waits for a permit before it fails, and the agent tries another server. It is
 /// longer than a time slice, and shorter than the agent's timeout.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(45);
 
