@@ -14,6 +14,8 @@ WORKERS=${1:-6} RATE=${2:-200mbit} SERVERS=${SERVERS:-1} MODES=muster ROUNDS=${R
 . "$(dirname "$0")/../lab.sh"
 # shellcheck source=tests/lab/bundle-helpers.sh
 . "$HERE/bundle-helpers.sh"
+# shellcheck source=tests/lab/node/cgroups.sh
+. "$HERE/node/cgroups.sh"
 mapfile -t NODES < <(seq -f n%g $((WORKERS + 1)))
 mapfile -t HOSTS < <(seq -f s%g "$SERVERS")
 
@@ -67,6 +69,8 @@ kill "$OBSERVER"
 PLAIN=1 machines "${NODES[@]}"
 serve
 [ "$SERVERS" = 1 ] || add_servers
+# A real server does not share its cores with the machines.
+for host in "${HOSTS[@]}"; do prioritise_cgroup "$host"; done
 apply "$WORK/given.yaml" "${NODES[@]}"
 muster user add probe --role admin --to "$WORK/probe" >"$WORK/user.log" 2>&1
 remote_muster get clusters >/dev/null || die "the probe cannot reach the servers"

@@ -31,6 +31,16 @@ create_cgroup() { # NAME
   ! is_cgroup_v2 || { delegate "$CGROUP_ROOT"; delegate "$CGROUP_ROOT/$LAB_CGROUP"; }
 }
 
+# Gives a machine 16 times the CPU weight of the others.
+prioritise_cgroup() { # NAME
+  local hierarchy directory
+  for hierarchy in $(hierarchies); do
+    directory=$hierarchy/$LAB_CGROUP/$1
+    [ ! -e "$directory/cpu.shares" ] || echo 16384 >"$directory/cpu.shares"
+    [ ! -e "$directory/cpu.weight" ] || echo 1600 >"$directory/cpu.weight"
+  done
+}
+
 # Moves a process into a machine's cgroup. In v2 only leaves may hold processes, so it uses that of systemd once it exists.
 enter_cgroup() { # NAME PID
   local hierarchy directory
