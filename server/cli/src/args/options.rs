@@ -2,7 +2,7 @@
 //! [`parse`] rejects those that the command would ignore. In particular, `--cluster` must never
 //! appear to restrict a command that it does not affect.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::{ArgMatches, FromArgMatches as _, ValueEnum as _, error::ErrorKind, parser::ValueSource};
 
@@ -63,8 +63,8 @@ impl AcceptedOptions {
 /// Parses a command line whose first item is the binary name.
 ///
 /// # Errors
-/// Returns any clap error, or a usage error for an option that the command would ignore. Values
-/// from environment variables are never rejected, because they apply to all commands.
+/// Returns any clap error, or a usage error for an empty value or an option that the command would
+/// ignore. Values from environment variables are never rejected, because they apply to all commands.
 pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Result<Cli, clap::Error> {
     let mut definition = definition();
     let matches = definition.try_get_matches_from_mut(line)?;
@@ -72,6 +72,12 @@ pub fn parse(line: impl IntoIterator<Item = impl Into<OsString> + Clone>) -> Res
     let (mut name, mut leaf) = ("muster".to_owned(), &matches);
     while let Some((word, below)) = leaf.subcommand() {
         (name, leaf) = (format!("{name} {word}"), below);
+    }
+    // An empty filter matches everything, so an unset shell variable would widen what a command changes.
+    let is_empty = |id: &&str| is_given(leaf, id) && leaf.get_raw(id).into_iter().flatten().any(OsStr::is_empty);
+    if let Some(id) = leaf.ids().map(clap::Id::as_str).filter(|id| *id != "reason").find(is_empty) {
+        let message = format!("`{name}` got an empty value for {}: specify one\n", id.replace('_', "-"));
+        return Err(clap::Error::raw(ErrorKind::InvalidValue, message));
     }
     let accepted = accepted(&cli.command, cli.globals.cluster.as_deref());
     let is_used = |id: &str| match id {

@@ -186,6 +186,12 @@ fn select_unique<T>(
     mut found: Vec<T>,
     id_and_name: impl Fn(&T) -> (&str, String),
 ) -> Result<T, Failure> {
+    // Every ID has the empty prefix, as in `cluster/`.
+    if text.is_empty() {
+        return Err(
+            Failure::new(Exit::Usage, format!("no {kind} is specified")).with_next(format!("muster get {kind}s"))
+        );
+    }
     if found.len() > 1 {
         let exact = |item: &T| {
             let (id, name) = id_and_name(item);
@@ -235,6 +241,11 @@ mod tests {
             (failure.exit, failure.message.as_str()),
             (Exit::Conflict, "no node \"7f\"; an id prefix needs at least 8 characters")
         );
+    }
+
+    #[test]
+    fn empty_text_does_not_select_the_only_resource() {
+        assert_eq!(find("", &[("7f3c", "n1")]).unwrap_err().exit, Exit::Usage);
     }
 
     #[test]

@@ -103,3 +103,20 @@ fn option_is_rejected_if_it_would_have_no_effect_on_the_command() {
     assert!(parse_line("muster --cluster dev user list").is_err(), "also rejected before the subcommand");
     parse_line("muster --cluster prod cluster delete prod").unwrap();
 }
+
+#[test]
+fn empty_name_or_filter_is_rejected() {
+    for line in [
+        "muster cluster delete VALUE --yes",
+        "muster node remove VALUE --yes",
+        "muster token revoke VALUE",
+        "muster node approve --all --cluster VALUE",
+        "muster --cluster VALUE node approve --all",
+        "muster node approve --all --pool=VALUE",
+        "muster cluster restore prod --on n1,VALUE",
+    ] {
+        parse_line(&line.replace("VALUE", "a")).unwrap();
+        let error = parse(line.split(' ').map(|word| word.replace("VALUE", ""))).unwrap_err();
+        assert!(error.exit_code() == 2 && error.to_string().contains("got an empty value"), "{line}: {error}");
+    }
+}
