@@ -315,7 +315,10 @@ verify_cluster() ( # CONTROL-PLANES WORKERS [VERSION]
   [ -n "${EXTERNAL_ETCD:-}" ] ||
     check_eventually 30 "etcd has one voter per control plane, and no other member" "$(printf 'https://%s:2380\n' "${addresses[@]}" | xargs)" voters
   # The observer's probes need only one working Node.
-  unready_daemonsets() { kubectl get daemonsets -A -o json | jq -c '[.items[] | select(.status.numberReady < .status.desiredNumberScheduled) | .metadata.name]'; }
+  unready_daemonsets() {
+    # Without --raw, kubectl also prints an empty list if the request fails.
+    kubectl get --raw /apis/apps/v1/daemonsets | jq -c '[.items[] | select(.status.numberReady < .status.desiredNumberScheduled) | .metadata.name]'
+  }
   check_eventually 120 "kube-proxy and the network plugin run on every Node" "[]" unready_daemonsets
   wait_for_observer
   check_eventually 30 "no acknowledged write is lost" 0 lost_writes
