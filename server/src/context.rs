@@ -192,6 +192,12 @@ pub enum OperationError {
     /// A precondition is not met. The message describes which.
     #[error("{0}")]
     FailedPrecondition(String),
+    /// A restore without an explicit snapshot was requested for a working cluster.
+    #[error(
+        "etcd has quorum, so a restore would discard live data: replace lost control planes with `muster node \
+         replace`, or select an earlier state with --snapshot"
+    )]
+    EtcdHasQuorum,
     /// The operation needs keys that only voters have.
     #[error(transparent)]
     NotAVoter(#[from] NotAVoter),

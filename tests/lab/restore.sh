@@ -5,7 +5,7 @@
 #   quorum_lost    Two control planes are destroyed. The survivor's data is newer than the snapshot, and is used.
 #   again          One snapshot is restored twice. Revisions move forward, and a worker that joined later registers again.
 #   rejoined       A worker joins again after the snapshot, with another name and Pod CIDR. It runs Pods after the restore.
-#   old_members    Two control planes are off during the restore, and are then powered on.
+#   old_members    Two control planes are off during the restore, and are then powered on. If it runs first, no snapshot exists yet.
 #   all_destroyed  All control planes are destroyed, after their configuration was changed by hand.
 #   site_lost      Muster's server is destroyed too. The bucket and the backup key are enough.
 set -euo pipefail

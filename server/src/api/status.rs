@@ -24,6 +24,7 @@ impl From<OperationError> for Status {
             OperationError::FailedPrecondition(message) => {
                 with_reason(Code::FailedPrecondition, message, "FailedPrecondition")
             }
+            OperationError::EtcdHasQuorum => with_reason(Code::FailedPrecondition, error.to_string(), "EtcdHasQuorum"),
             OperationError::NotAVoter(why) => why.into(),
             OperationError::LeaderUnavailable(why) => with_reason(Code::Unavailable, why.to_string(), "NotLeader"),
             OperationError::Group(error) => membership_status(&error),

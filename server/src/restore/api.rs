@@ -82,11 +82,7 @@ fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, 
 fn refuse_with_quorum(cluster: &Cluster) -> Result<(), OperationError> {
     if cluster.is_connected() && cluster.etcd.as_ref().is_some_and(EtcdView::is_current) && !cluster.has_changed_data()
     {
-        return Err(OperationError::FailedPrecondition(
-            "etcd has quorum, so a restore would discard live data: replace lost control planes with `muster node \
-             replace`, or select an earlier state with --snapshot"
-                .to_owned(),
-        ));
+        return Err(OperationError::EtcdHasQuorum);
     }
     Ok(())
 }

@@ -73,8 +73,11 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     };
     let has_quorum = cluster.etcd.as_ref().is_some_and(|etcd| etcd.problem.is_empty());
     if has_quorum && args.snapshot.is_none() {
-        // The server refuses this unless quorum was just lost, so ask before taking snapshots.
-        plan(&request, session).await?;
+        // The server refuses this unless quorum was just lost, so ask before taking snapshots. Other errors can be about
+        // a missing or damaged snapshot, which a survivor's data replaces.
+        if let Some(failure) = plan(&request, session, is_quorum_refusal).await.err().filter(is_quorum_refusal) {
+            return Err(failure);
+        }
     }
     // A running restore keeps its snapshot, and no member accepts writes once they are stopped.
     let is_moot = running.is_some_and(|running| match running.stage() {
@@ -83,7 +86,7 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
         _ => args.snapshot.is_none(),
     });
     let saved = if is_moot { Vec::new() } else { Box::pin(salvage(args, &name, session, console)).await? };
-    let plan = plan(&request, session).await?;
+    let plan = plan(&request, session, |failure| failure.code == Some(tonic::Code::FailedPrecondition)).await?;
     let summary = summary(&name, &plan, &saved);
     if args.dry_run {
         return console.print_result("RestorePlan", &plan, &format!("cluster/{name}"), &summary);
@@ -181,11 +184,17 @@ async fn salvage(
 
 /// Plans the restore. If the user says that machines are powered off, allows the servers time to
 /// notice that, and that etcd has lost quorum.
-async fn plan(request: &RestoreClusterRequest, session: &Session) -> Result<RestorePlan, Failure> {
+async fn plan(
+    request: &RestoreClusterRequest,
+    session: &Session,
+    may_be_outdated: fn(&Failure) -> bool,
+) -> Result<RestorePlan, Failure> {
     let deadline = Instant::now() + DETECTION_TIMEOUT;
     loop {
         match call(request, session).await {
-            Err(failure) if may_be_outdated(request, &failure) && Instant::now() < deadline => {
+            Err(failure)
+                if !request.powered_off.is_empty() && may_be_outdated(&failure) && Instant::now() < deadline =>
+            {
                 sleep(PLAN_INTERVAL).await
             }
             result => return result,
@@ -193,8 +202,8 @@ async fn plan(request: &RestoreClusterRequest, session: &Session) -> Result<Rest
     }
 }
 
-fn may_be_outdated(request: &RestoreClusterRequest, failure: &Failure) -> bool {
-    !request.powered_off.is_empty() && failure.code == Some(tonic::Code::FailedPrecondition)
+fn is_quorum_refusal(failure: &Failure) -> bool {
+    failure.reason.as_deref() == Some("EtcdHasQuorum")
 }
 
 async fn call(request: &RestoreClusterRequest, session: &Session) -> Result<RestorePlan, Failure> {
