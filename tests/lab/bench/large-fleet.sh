@@ -163,16 +163,19 @@ call_status() {
   for ((call = 0; call < STATUS_CALLS; call++)); do muster status --timeout 2m >"$RUN/status.log" 2>&1 || [ $? = 9 ]; done
 }
 measure_cluster() { # NUMBER
+  local idle
   FLEET="$1 x $SIZE"
   measure_work "form one cluster" form "$1" "$1"
   sleep $((IDLE_SECONDS / 3))
   measure sleep "$IDLE_SECONDS"
-  record "$FLEET: idle: server CPU, % of a core" "100 * $CPU / $ELAPSED"
+  idle="$CPU / $ELAPSED"
+  record "$FLEET: idle: server CPU, % of a core" "100 * $idle"
   record_simulator idle
   measure call_status
   record "$FLEET: muster status: time, s" "$ELAPSED / $STATUS_CALLS"
   record "$FLEET: muster status: server CPU, s" "$CPU / $STATUS_CALLS"
   measure_work "upgrade one cluster" upgrade "$1"
+  record_growth "upgrade one cluster: server CPU above idle, s" "$CPU - $ELAPSED * $idle"
   has_upgraded "c$1-*" "$SIZE" || die "not all machines of c$1 are at $TO"
   record "$FLEET: server's anonymous memory, MiB" "$(memory_kib "${PID[s1]}" RssAnon) / 1024"
 }
@@ -186,8 +189,15 @@ cost() {
 }
 
 has_new_term() { [ "$(metric "$CALLED" muster_raft_term)" -gt "$1" ] && [ "$(metric "$CALLED" muster_raft_has_leader)" = 1 ]; } # TERM
+# The kernel keeps no peak of anonymous memory. The rest of the RSS is the binary's page cache, which it can reclaim.
+record_peak_memory() { # SERVER DESCRIPTION
+  local peak
+  peak=$(memory_kib "${PID[s$1]}" VmHWM)
+  record "$FLEET: peak RSS of $2, MiB" "$peak / 1024"
+  record "$FLEET: peak RSS of $2 without mapped files, MiB" "($peak - $(memory_kib "${PID[s$1]}" RssFile)) / 1024"
+}
 upgrade_all() { # CLUSTERS
-  local machines=$(($1 * SIZE)) term term_at_kill votes killed peak id
+  local machines=$(($1 * SIZE)) term term_at_kill votes killed
   FLEET="$1 x $SIZE, 3 servers"
   new_fleet "failover-$1" 3
   term=$(metric 1 muster_raft_term)
@@ -200,7 +210,8 @@ upgrade_all() { # CLUSTERS
   retry 900 has_upgraded 'c*-w1' $((($1 + 1) / 2))
 
   killed=$(leader)
-  CALLED=$((killed % 3 + 1)) term_at_kill=$(metric "$killed" muster_raft_term) peak=$(memory_kib "${PID[s$killed]}" VmHWM)
+  CALLED=$((killed % 3 + 1)) term_at_kill=$(metric "$killed" muster_raft_term)
+  record_peak_memory "$killed" "the killed leader"
   SIMULATOR+=" + $(simulator_seconds "$killed")" CPU+=" + $(cpu_seconds "$killed")"
   stop "s$killed"
   record "$FLEET: machines still to upgrade at the kill" "$machines - $(upgraded 'c*')"
@@ -223,9 +234,7 @@ upgrade_all() { # CLUSTERS
   record_simulator "upgrade all"
   record "$FLEET: other elections" "$(metric "$CALLED" muster_raft_term) - $term - $votes"
   record "$FLEET: failed jobs" "$(metric "$CALLED" 'muster_events_total.*"(Job|Maintenance)Failed".*')"
-  id=$(leader)
-  record "$FLEET: peak RSS of the killed leader, MiB" "$peak / 1024"
-  record "$FLEET: peak RSS of the last leader, MiB" "$(memory_kib "${PID[s$id]}" VmHWM) / 1024"
+  record_peak_memory "$(leader)" "the last leader"
   metrics "$CALLED" | sed -n '/^muster_events_total.*"Warning"/s/^/  /p'
   end_fleet
 }
