@@ -24,11 +24,12 @@ traffic() { # sent|received HOST…
   in_lab cat /proc/net/dev | awk -v direction="$1" -v links="$(printf ' to-%s:' "${@:2}")" \
     'index(links, " " $1) { sum += direction == "sent" ? $2 : $10 } END { printf "%.3f", sum / 1e6 }'
 }
-# Stands for a computer of its own, so it has priority over the machines.
-remote_muster() { MUSTER_CONFIG=$WORK/probe/config.toml in_lab nice -n -20 "$BIN/muster" "$@"; }
+remote_muster() { MUSTER_CONFIG=$WORK/probe/config.toml in_lab "$BIN/muster" "$@"; }
 # Prints a line per call: its start, its end, its exit code, the MB that the leader has sent, and those that all servers sent during the call.
 probe_status() { # LEADER
   local start code before
+  # It stands for a computer of its own. This shell reads the clock, so it too needs priority over the machines.
+  renice -n -20 -p "$BASHPID" >/dev/null
   until [ -e "$WORK/formed" ]; do
     before=$(traffic sent "${HOSTS[@]}") start=$EPOCHREALTIME code=0
     remote_muster status >/dev/null 2>>"$WORK/status.log" || code=$?
