@@ -28,8 +28,10 @@ remote_muster() { MUSTER_CONFIG=$WORK/probe/config.toml in_lab "$BIN/muster" "$@
 # Prints a line per call: its start, its end, its exit code, the MB that the leader has sent, and those that all servers sent during the call.
 probe_status() { # LEADER
   local start code before
-  # It stands for a computer of its own. This shell reads the clock, so it too needs priority over the machines.
-  renice -n -20 -p "$BASHPID" >/dev/null
+  # It stands for a computer of its own. With autogroups, a nice value counts only within a session: see sched(7).
+  create_cgroup probe
+  prioritise_cgroup probe
+  enter_cgroup probe "$BASHPID"
   until [ -e "$WORK/formed" ]; do
     before=$(traffic sent "${HOSTS[@]}") start=$EPOCHREALTIME code=0
     remote_muster status >/dev/null 2>>"$WORK/status.log" || code=$?
