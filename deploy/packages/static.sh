@@ -10,11 +10,12 @@ build_static() {
   local program=$1 profile=$2 directory=$3
   # Keep the source and home directory paths out of the binary.
   local flags=(-Ctarget-feature=+crt-static "--remap-path-prefix=$PWD=muster" "--remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo")
-  local selection=(--bin "$program")
-  # Machines download the agent at every network boot. Without --package, Cargo also enables the features that the server needs.
-  [ "$program" != muster-agent ] || selection+=(--package muster-agent)
+  # Without --package, Cargo enables the features that any workspace member needs, including the tests' hooks.
+  local selection=(--locked --target "$target" --package "${program/%muster/muster-server}") features
+  features=$(cargo tree "${selection[@]}" --edges normal,build --prefix none --format '{p} {f}')
+  if grep -E '[ ,](testing|test-util)([ ,]|$)' <<<"$features" >&2; then echo "error: $program would contain test hooks" >&2; return 1; fi
   # This variable allows spaces in paths, and RUSTFLAGS does not.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \
-    cargo build --locked --profile "$profile" "${selection[@]}" --target "$target"
+    cargo build "${selection[@]}" --profile "$profile" --bin "$program"
   cp "${CARGO_TARGET_DIR:-target}/$target/$profile/$program" "$directory/"
 }
