@@ -16,7 +16,8 @@ declare -A processes
 for target in "${@##*/}"; do
   out=$built/fuzz/$target
   mkdir -p "$out"
-  FUZZ_TARGET=$target nice -n 10 "$built/debug/fuzz" -max_total_time="$seconds" -timeout=60 -max_len=8192 \
+  # libFuzzer truncates seeds to -max_len, so it must exceed the largest one, an encrypted backup.
+  FUZZ_TARGET=$target nice -n 10 "$built/debug/fuzz" -max_total_time="$seconds" -timeout=60 -max_len=16384 \
     -artifact_prefix="$out-" "$out" "tests/fuzz/corpus/$target" >"$out.log" 2>&1 &
   processes[$target]=$!
 done

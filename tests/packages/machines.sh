@@ -147,10 +147,11 @@ for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader i
 done
 run first 'touch /srv/stop'
 wait $users; wait $machines
-on first 'grep -hE "^[0-9]+ of|Nothing was lost" /srv/simulated | sort | uniq -c'
+on first 'set -o pipefail; grep -hE "^[0-9]+ of|Nothing was lost" /srv/simulated | sort | uniq -c'
 on first 'muster server list'
 run first 'muster token list' >"$WORK/tokens"
 acknowledged=$(run first "sed -n 's/^\(mst-[a-z0-9]*\)-.*/\1/p' /srv/tokens")
+[ -n "$acknowledged" ] || die "no token was acknowledged"
 while read -r token; do
   grep -q "${token#mst-}" "$WORK/tokens" || { echo "$token is lost"; exit 1; }
 done <<<"$acknowledged"

@@ -41,7 +41,8 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     let painted = browser.run(paint).await?;
     let started_at = Instant::now();
     browser.type_into("input[type=search]", &format!("bench-{}", machines - 1)).await?;
-    wait_for_text(&browser, &format!("1 of {machines} machines")).await?;
+    // The line break keeps "11 of", the result for a partly typed name, from matching.
+    wait_for_text(&browser, &format!("\n1 of {machines} machines")).await?;
     let searched = started_at.elapsed();
     let writer = muster.writer(0).await?;
     let started_at = Instant::now();

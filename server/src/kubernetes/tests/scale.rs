@@ -201,6 +201,10 @@ async fn api_calls_per_node_stay_below_a_limit_when_a_thousand_nodes_join() {
         nodes.len(),
     );
     let _ = writeln!(std::io::stderr(), "{summary}");
+    // Unreadable metrics or changed labels would count as no calls, which is below any limit.
+    for key in ["POST secrets", "DELETE secrets", "PUT certificatesigningrequests/approval"] {
+        assert!(more(&key) >= nodes.len() as u64, "too few of {key}: {summary}");
+    }
     assert!(calls.iter().map(|(_, count)| count).sum::<u64>() <= CALLS_MAX * nodes.len() as u64, "{summary}");
     Arc::into_inner(world).unwrap().stop().await;
 }
