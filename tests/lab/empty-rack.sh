@@ -137,6 +137,8 @@ check "nothing is written" "$(written_mib)" "$UNUSED_MIB"
 apply_with_disk '{ minSize: 10G }'
 if [ "$VARIANT" = reused ]; then
   require 300 "the old file system stops it" says 'muster node wipe-disk w1 SYSTEM'
+  # Muster refuses the consent between `kubeadm init` and its first list of etcd's members.
+  muster wait cluster/rack --for condition=EtcdQuorum --timeout 10m
   muster node wipe-disk w1 SYSTEM --yes
 fi
 

@@ -46,6 +46,8 @@ for n in 2 3; do muster server approve $n --yes --fingerprint "$(muster describe
 learners() { [ "$(muster server list | grep -c Learner)" = 2 ]; }
 retry 300 learners
 for n in 2 3; do retry 60 muster server promote $n; done
+# The fleet's template adds an init container, so muster-0, which runs the commands, is replaced once the others are available.
+kubectl -n muster rollout status statefulset muster --timeout 10m
 retry 300 has_three_voters
 muster server list
 kubectl -n muster get pods,pdb -o wide

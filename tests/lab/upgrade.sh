@@ -191,8 +191,10 @@ budget_holds() {
   sleep "${HOLD:-180}"
   muster describe node n6 | grep "default/$pod" | tee "$WORK/waits" || true
   check "n6 names the Pod and its budget" "$(grep -q 'budget db' "$WORK/waits" && echo yes)" yes
-  check "its Pod and its kubelet are as they were" "$(pod_of db) $(node exec n6 kubelet --version)" "$pod Kubernetes v$FROM"
-  kubectl patch poddisruptionbudget db -p '{"spec":{"maxUnavailable":1}}'
+  # The control planes' kubelets are upgraded meanwhile, so an API server may restart during a request.
+  check_eventually 30 "its Pod is still there" "$pod" pod_of db
+  check "its kubelet is still the old one" "$(node exec n6 kubelet --version)" "Kubernetes v$FROM"
+  retry 60 kubectl --request-timeout 10s patch poddisruptionbudget db -p '{"spec":{"maxUnavailable":1}}'
 }
 all_api_servers_are_new() { # records the time
   local n

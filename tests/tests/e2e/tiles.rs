@@ -157,10 +157,12 @@ async fn mobile_dashboard_showing_2000_machines_meets_traffic_and_latency_limits
     let (mut taps, mut ticker) = (Vec::new(), tokio::time::interval(Duration::from_millis(400)));
     // Faster taps would be interpreted as a double tap.
     ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut tries = 0;
-    while !light.is_finished() || !simulated.is_finished() || taps.len() < TAPS_MIN {
+    let (mut tries, mut last) = (0, None);
+    // The last tap must hit, because a miss clears the selection that is opened below.
+    while !light.is_finished() || !simulated.is_finished() || taps.len() < TAPS_MIN || last.is_none() {
         ticker.tick().await;
-        taps.extend(tap(&browser, tries).await?);
+        last = tap(&browser, tries).await?;
+        taps.extend(last);
         tries += 1;
         ensure!(
             tries - taps.len() <= TAPS_MIN / 4,
