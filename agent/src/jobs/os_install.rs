@@ -83,7 +83,6 @@ pub(crate) async fn run(kubeadm: &Kubeadm, job: &Job, reporter: &JobReporter) ->
     }
 }
 
-/// Returns a failure that allows a retry, which is safe after every step.
 /// Maps an error to the failure "cannot `action`".
 fn cannot<E: Display>(action: impl Display) -> impl FnOnce(E) -> JobResult {
     move |error| failed(Cause::FilesNotWritten, format!("cannot {action}: {error}"))
