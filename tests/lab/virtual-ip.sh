@@ -76,6 +76,8 @@ vrrp_instance foreign {
   interface eth0
   virtual_router_id $router_id
   priority 254
+  # Shorter than the cluster's interval, so that the result does not depend on which timer fires first.
+  advert_int 0.5
   unicast_src_ip $SERVER_ADDRESS
   unicast_peer {
     192.0.2.11

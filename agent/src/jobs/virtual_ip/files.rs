@@ -117,6 +117,8 @@ global_defs {{
   # These correct the neighbours' caches after 2 nodes have held the address.
   vrrp_higher_prio_send_advert true
   vrrp_garp_master_refresh 30
+  # Without this, every received packet, even a rejected one, delays the next advertisement.
+  vrrp_lower_prio_no_advert true
 }}
 vrrp_script readyz {{
   script \"{HOOK} check\"
