@@ -119,8 +119,11 @@ impl Run {
         }
         watchers.spawn(self.group.clone().watch());
         watchers.spawn(self.group.clone().change_members());
-        self.run_fault_phase(plan).await;
+        let clients = self.start_clients(plan);
+        self.inject_faults(plan).await;
+        // The clients may outlast the faults by many seconds, which must count towards the recovery.
         if self.heal().await {
+            self.join(clients).await;
             self.final_reads(plan).await;
         }
     }
@@ -157,18 +160,25 @@ impl Run {
         within.is_ok()
     }
 
-    /// Runs the clients and faults until all have finished.
-    async fn run_fault_phase(&self, plan: &Plan) {
-        let mut doing = JoinSet::new();
+    fn start_clients(&self, plan: &Plan) -> JoinSet<()> {
         let until = Instant::now() + Duration::from_millis(FAULT_PHASE_MS);
-        for (number, steps) in (0..).zip(&plan.clients) {
-            let client = Client::new(self.group.clone(), self.history.clone(), number);
-            doing.spawn(client.run(steps.clone(), until));
+        let client = |number| Client::new(self.group.clone(), self.history.clone(), number);
+        (0..).zip(&plan.clients).map(|(number, steps)| client(number).run(steps.clone(), until)).collect()
+    }
+
+    /// Injects all faults, and returns when the last one has ended.
+    async fn inject_faults(&self, plan: &Plan) {
+        let inject = |number, fault| fault_injection::inject(self.group.clone(), number, fault);
+        self.join((0..).zip(&plan.faults).map(|(number, fault)| inject(number, fault.clone())).collect()).await;
+    }
+
+    /// Waits for `tasks`. A panic is a violation, because it skips operations or a fault.
+    async fn join(&self, mut tasks: JoinSet<()>) {
+        while let Some(result) = tasks.join_next().await {
+            if let Err(error) = result {
+                self.group.violated(format!("a client or a fault did not complete: {error}"));
+            }
         }
-        for (number, fault) in (0..).zip(&plan.faults) {
-            doing.spawn(fault_injection::inject(self.group.clone(), number, fault.clone()));
-        }
-        while doing.join_next().await.is_some() {}
     }
 
     /// Waits for the group to recover. Records a violation and returns `false` on timeout.
