@@ -254,16 +254,21 @@ impl Group {
         let present: BTreeSet<ServerId> = self.servers().iter().map(|server| server.id).collect();
         let missing = present.iter().copied().find(|id| !status.members.contains_key(id));
         let step = if status.joint {
-            leader.ask(CHANGE_WITHIN, |consensus| async move { consensus.finish_joint().await }).await
+            leader.change_membership(CHANGE_WITHIN, |consensus| async move { consensus.finish_joint().await }).await
         } else if let Some(missing) = missing {
             let peer = Peer { address: format!("server-{missing}.example:9446") };
-            leader.ask(CHANGE_WITHIN, |consensus| async move { consensus.add_learner(missing, peer).await }).await
+            leader
+                .change_membership(CHANGE_WITHIN, |consensus| async move { consensus.add_learner(missing, peer).await })
+                .await
         } else if status.voters().collect::<BTreeSet<_>>() != wanted && wanted.iter().all(|id| may_vote(&status, *id)) {
             self.network.certify(wanted.iter().copied());
-            leader.ask(CHANGE_WITHIN, |consensus| async move { consensus.change_voters(wanted).await }).await
+            leader
+                .change_membership(CHANGE_WITHIN, |consensus| async move { consensus.change_voters(wanted).await })
+                .await
         } else {
             return;
         };
+        let Some(step) = step else { return };
         let description = match step {
             CallOutcome::Answered(Ok(())) => "done".to_owned(),
             CallOutcome::Answered(Err(error)) => error.to_string(),
@@ -283,8 +288,9 @@ impl Group {
             return false;
         }
         let id = leaving.id;
-        let removed = leader.ask(CHANGE_WITHIN, move |consensus| async move { consensus.remove(id).await }).await;
-        if !matches!(removed, CallOutcome::Answered(Ok(()))) {
+        let removed =
+            leader.change_membership(CHANGE_WITHIN, move |consensus| async move { consensus.remove(id).await }).await;
+        if !matches!(removed, Some(CallOutcome::Answered(Ok(())))) {
             return false;
         }
         leaving.retire();

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_consensus::{Consensus, OpenError, Options, ServerId, Status};
+use muster_consensus::{Consensus, MembershipError, OpenError, Options, ServerId, Status};
 use muster_state::State;
 use muster_storage::process::spawn_in;
 use tempfile::TempDir;
@@ -36,6 +36,8 @@ pub struct Server {
     task_order: Arc<TaskOrder>,
     actions: Actions,
     lifecycle: Mutex<Lifecycle>,
+    /// Held while the process runs a membership change, even if its caller has stopped waiting.
+    membership_call: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
@@ -95,8 +97,20 @@ impl Server {
         let home =
             tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a directory can be created");
         let (clock, disk) = (Arc::new(SteppedClock::new()), Disk::default());
-        let lifecycle = Mutex::default();
-        Arc::new(Self { id, clock, disk, home, seed, snapshot_every, network, task_order, actions, lifecycle })
+        let (lifecycle, membership_call) = (Mutex::default(), Arc::default());
+        Arc::new(Self {
+            id,
+            clock,
+            disk,
+            home,
+            seed,
+            snapshot_every,
+            network,
+            task_order,
+            actions,
+            lifecycle,
+            membership_call,
+        })
     }
 
     fn lifecycle(&self) -> MutexGuard<'_, Lifecycle> {
@@ -265,6 +279,27 @@ impl Server {
             Ok(Ok(answer)) => CallOutcome::Answered(answer),
             Ok(Err(_)) | Err(_) => CallOutcome::Silent,
         }
+    }
+
+    /// Runs a membership change like [`Self::ask`], or returns `None` while an earlier one still
+    /// runs. A real server has one task for these changes, so they never overtake each other.
+    pub async fn change_membership<F>(
+        &self,
+        within: Duration,
+        change: impl FnOnce(Consensus<State>) -> F,
+    ) -> Option<CallOutcome<Result<(), MembershipError>>>
+    where
+        F: Future<Output = Result<(), MembershipError>> + Send + 'static,
+    {
+        let guard = self.membership_call.clone().try_lock_owned().ok()?;
+        let guarded = |consensus| {
+            let call = change(consensus);
+            async move {
+                let _guard = guard;
+                call.await
+            }
+        };
+        Some(self.ask(within, guarded).await)
     }
 }
 
