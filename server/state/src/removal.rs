@@ -55,7 +55,7 @@ impl Node {
     }
 
     /// Queues the drain with which the node's removal begins.
-    fn queue_removal_drain(&mut self, now_ms: u64) {
+    pub(crate) fn queue_removal_drain(&mut self, now_ms: u64) {
         let own = &mut self.maintenance;
         let Some(removal) = &own.removal else { return };
         own.request = Some(MaintenanceRequest {

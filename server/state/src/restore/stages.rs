@@ -9,8 +9,8 @@ use crate::{
     maintenance::record::Restored,
     message::{Message, msg},
     record::{
-        Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, ManifestsOutcome, Node, Restore, RestoreStage,
-        Snapshot,
+        Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, ManifestsOutcome, Node, RemovalStage, Restore,
+        RestoreStage, Snapshot,
     },
 };
 
@@ -132,6 +132,10 @@ impl State {
             if old.contains(&node.id) {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);
                 node.maintenance.cycle = None;
+            }
+            // A worker's removal continues if it cannot be cancelled, even if it has had to start again.
+            if node.maintenance.removal.as_ref().is_some_and(|it| it.stage == RemovalStage::Drain) {
+                node.queue_removal_drain(now_ms);
             }
         });
         let joining = old.iter().filter(|node| self.nodes.get(node).is_some_and(|node| !node.has_joined()));

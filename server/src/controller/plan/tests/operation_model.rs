@@ -321,6 +321,20 @@ fn drained_node_is_drained_again_after_a_restore_of_a_paused_cluster() {
 }
 
 #[test]
+fn removal_that_starts_again_survives_a_restore() {
+    let removal = [Op::Snapshot, Op::Inject(WORKER, Fault::PoweredOff), Op::RemovePoweredOff(WORKER)];
+    for before in 0..4 {
+        for after in 0..4 {
+            let returned = [Op::Tick(before), Op::Heal, Op::Tick(after), Op::RestoreCluster(0), Op::Settle];
+            run(&[&removal[..], &returned].concat());
+        }
+    }
+    let stalled = [Op::Snapshot, Op::Inject(0, Fault::FailingJob), Op::Tick(0), Op::Tick(0)];
+    let restore = [Op::ChangeLeader, Op::Tick(0), Op::RestoreCluster(0), Op::Tick(0), Op::Tick(0)];
+    run(&[&stalled[..], &removal[1..], &restore].concat());
+}
+
+#[test]
 fn restore_that_ends_a_removal_keeps_the_cordon_of_an_earlier_drain() {
     let blocked =
         [Op::Snapshot, Op::Inject(WORKER, Fault::BlockedDrain), Op::Drain(WORKER, Urgency::Normal), Op::Tick(4)];
