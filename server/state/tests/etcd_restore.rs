@@ -165,6 +165,17 @@ fn snapshot_with_an_implausible_revision_does_not_affect_the_restore_of_an_earli
 }
 
 #[test]
+fn restore_skips_a_margin_only_beyond_a_revision_that_is_ahead_of_the_clock() {
+    for (revision, margin) in [(1, None), (1 << 52, Some(1_000_000_000))] {
+        let mut world = with_snapshot();
+        world.state.clusters.get_mut(&c1()).unwrap().snapshots.kept[0].content.revision = revision;
+        world.done(restore(&[]));
+        let target = &record(&world).target;
+        assert_eq!(target.revision, margin.map_or(target.id * 100, |margin| revision + margin));
+    }
+}
+
+#[test]
 fn only_the_restore_target_may_download_the_snapshot_and_only_while_its_job_is_open() {
     let mut world = with_snapshot();
     world.done(restore(&[]));

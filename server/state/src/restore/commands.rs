@@ -21,8 +21,8 @@ use crate::{
 /// The revisions that a restore skips per millisecond since the Unix epoch. etcd commits fewer
 /// writes than that, so each restore starts above every revision of the earlier ones.
 const REVISIONS_PER_MS: u64 = 100;
-/// The minimum distance between the revisions of the kept snapshots and of the restored etcd, in
-/// case an earlier manual restore skipped more revisions.
+/// The revisions that a restore skips beyond a revision that is ahead of the clock, as after a
+/// manual restore that skipped more.
 const REVISION_MARGIN: u64 = 1_000_000_000;
 /// How far the revision that a snapshot claims may be above that of the last restore. A control plane
 /// can claim any revision, and etcd's are signed 64-bit numbers.
@@ -244,10 +244,7 @@ impl RestoreCluster {
     fn begin(&self, state: &mut State, cluster: &Cluster, node: NodeId) -> Restore {
         let last = cluster.restore.as_ref();
         let id = state.now_ms.max(last.map_or(0, |last| last.target.id + 1));
-        let plausible = cluster.snapshots.kept.iter().filter(|it| is_plausible(cluster, it));
-        let seen = plausible.map(|it| it.content.revision).chain(last.map(|it| it.target.revision));
-        let revision = seen.max().unwrap_or_default().saturating_add(REVISION_MARGIN);
-        let revision = revision.max(id.saturating_mul(REVISIONS_PER_MS));
+        let revision = first_revision(cluster, id);
         let mut stopping = last.map(|last| last.stopping.clone()).unwrap_or_default();
         if let Some(last) = last.filter(|last| last.stage == RestoreStage::Start) {
             stopping.insert(last.node.clone());
@@ -270,6 +267,19 @@ impl RestoreCluster {
             holds_joins: false,
         }
     }
+}
+
+/// Returns the first etcd revision of a restore that is requested at `now_ms`.
+///
+/// It depends only on the clock, unless a known revision is ahead of the clock. A margin on every
+/// restore would put the cluster ahead for hours, which an older backup of the fleet does not record.
+fn first_revision(cluster: &Cluster, now_ms: u64) -> u64 {
+    let by_clock = |at_ms: u64| at_ms.min(now_ms).saturating_mul(REVISIONS_PER_MS);
+    let plausible = cluster.snapshots.kept.iter().filter(|it| is_plausible(cluster, it));
+    let snapshots = plausible.filter(|it| it.content.revision >= by_clock(it.taken_ms)).map(|it| it.content.revision);
+    let last = cluster.restore.iter().map(|it| &it.target).filter(|it| it.revision > by_clock(it.id));
+    let ahead = snapshots.chain(last.map(|it| it.revision));
+    ahead.map(|revision| revision.saturating_add(REVISION_MARGIN)).fold(by_clock(now_ms), u64::max)
 }
 
 fn is_plausible(cluster: &Cluster, snapshot: &Snapshot) -> bool {

@@ -335,6 +335,14 @@ fn removal_that_starts_again_survives_a_restore() {
 }
 
 #[test]
+fn restore_starts_above_the_revisions_of_restores_that_the_fleet_has_forgotten() {
+    let restore = [Op::RestoreCluster(0), Op::Settle];
+    let fleet = [Op::RestoreFleet, Op::Settle];
+    let model = run(&[&[Op::Snapshot, Op::Backup][..], &restore, &restore, &fleet, &restore].concat());
+    assert!(model.cluster().restore.is_some(), "{}", model.describe());
+}
+
+#[test]
 fn restore_that_ends_a_removal_keeps_the_cordon_of_an_earlier_drain() {
     let blocked =
         [Op::Snapshot, Op::Inject(WORKER, Fault::BlockedDrain), Op::Drain(WORKER, Urgency::Normal), Op::Tick(4)];
