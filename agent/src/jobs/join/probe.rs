@@ -7,8 +7,11 @@ use crate::report::{EtcdMembers, Evidence, Membership, Tristate};
 
 impl Kubeadm {
     /// Inspects this machine to determine how far an interrupted `kubeadm init` or `kubeadm join`
-    /// got.
+    /// got, after flushing its files to disk.
     pub async fn evidence(&self, node_name: &str) -> Evidence {
+        // kubeadm may have continued while the agent was down, with nothing to flush its files. Both
+        // a resumed join and the removal of the etcd member need them after a power loss.
+        self.sync_written();
         let host = self.host.as_ref();
         let admin_conf = host.exists("/etc/kubernetes/admin.conf");
         let kubelet_conf = kubelet_certificate::is_in_use(host);

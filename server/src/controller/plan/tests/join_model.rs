@@ -90,7 +90,12 @@ impl Scenario {
             if model.world.all_ready() {
                 return model.check_complete();
             }
-            let mut nodes = model.world.state.nodes.values();
+            // A voter whose files a power loss has destroyed blocks all other joins, so the advice
+            // on its own node counts.
+            let damaged = model.members.iter().find(|member| !member.learner && !model.is_running(member));
+            let damaged = damaged.map(|member| NodeId::from(format!("id-cp{}", member.machine)));
+            let mut nodes =
+                model.world.state.nodes.values().filter(|it| damaged.as_ref().is_none_or(|id| it.id == *id));
             let Some(node) = nodes.find(|node| node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0)) else {
                 continue;
             };
@@ -98,10 +103,9 @@ impl Scenario {
             if faults < 2 || !message.to_string().contains("`muster node retry`") {
                 return Err(format!("the join stopped: {message}"));
             }
-            // The suggested retry must work, unless a power loss has destroyed a voter's files.
+            // The suggested retry must work, unless the voter is damaged.
             if std::mem::replace(&mut has_retried, true) {
-                let has_lost_files = model.members.iter().any(|member| !member.learner && !model.is_running(member));
-                let is_explained = has_lost_files && message.to_string().contains("If the member is beyond repair");
+                let is_explained = damaged.is_some() && message.to_string().contains("If the member is beyond repair");
                 return if is_explained { Ok(()) } else { Err(format!("a retry did not help: {message}")) };
             }
             let now_ms = model.world.now_ms;
@@ -171,6 +175,27 @@ fn explore(size: (usize, usize)) {
             println!("{scenario:?}: {} of {pairs} pairs", pairs / stride);
         }
     }
+}
+
+/// Crashes the agent as kubeadm starts, so that kubeadm continues alone, and cuts the power at each
+/// of the next injection points.
+fn cut_power_after_agent_crash(scenario: Scenario) {
+    let initial = scenario.initial_world();
+    // With the CA key, the request for the kubelet's certificate comes first.
+    let start = usize::from(scenario.has_ca_key);
+    for at in start..start + 8 {
+        scenario.check(&initial, &[(start, Fault::AgentCrash), (at, Fault::PowerLoss)]);
+    }
+}
+
+#[test]
+fn restarted_agent_can_remove_its_learner_after_a_power_loss() {
+    cut_power_after_agent_crash(Scenario { size: (1, 2), kubeadm: Kubeadm::KubeletFirst, has_ca_key: false });
+}
+
+#[test]
+fn voter_that_lost_its_files_is_reported_while_another_node_tries_to_join() {
+    cut_power_after_agent_crash(Scenario { size: (3, 5), kubeadm: Kubeadm::Whole, has_ca_key: true });
 }
 
 #[test]
