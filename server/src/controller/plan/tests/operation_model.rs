@@ -246,6 +246,22 @@ fn fleet_restored_from_an_old_backup_leaves_the_cluster_alone() {
 }
 
 #[test]
+fn current_file_needs_the_snapshots_key_after_both_the_cluster_and_the_fleet_were_restored() {
+    let rotation = [Op::Apply(Edit::AddKey), Op::Backup, Op::Settle, Op::RestoreByHand(0), Op::Settle];
+    let restores = [Op::RestoreCluster(1), Op::Settle, Op::RestoreFleet, Op::Settle, Op::Resume];
+    let mut model = run(&[&rotation[..], &REMOVE_KEY, &[Op::Apply(Edit::Kubelet), Op::Settle], &restores].concat());
+    let files = model.files.clone();
+    for (file, advice) in [(&files[1], "apply the current cluster file"), (&files[3], "list another key")] {
+        let why = model.apply(file).unwrap_err();
+        assert!(why.contains(advice), "{why}");
+    }
+    model.apply(&model.newest_file_with_running_keys()).unwrap();
+    model.run_ops(&[&[Op::Settle], &REMOVE_KEY[..]].concat());
+    model.assert_no_violation();
+    assert!(model.is_applied() && model.members().all(|it| it.has(&files[3])), "{}", model.describe());
+}
+
+#[test]
 fn other_content_with_the_number_of_a_lost_generation_is_rolled_out() {
     let lost = [Op::Backup, Op::Apply(Edit::AddReadKey), Op::Settle, Op::RestoreFleet, Op::Settle];
     let model = run(&[&lost[..], &[Op::Apply(Edit::AddReadKey), Op::Resume, Op::Settle]].concat());

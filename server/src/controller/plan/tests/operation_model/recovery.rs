@@ -115,10 +115,22 @@ impl Model {
         } else if has_lost_quorum && !cluster.is_restoring() {
             self.run_op(Op::RestoreCluster(0));
         } else if waits_for_file {
-            let mut files = self.files.clone().into_iter().rev();
+            let mut files = self.files.clone().into_iter().rev().chain([self.newest_file_with_running_keys()]);
             // The manual asks for the newest file. A rejection names the keys that it must still list.
-            files.any(|file| self.apply(&file).is_ok());
+            files.any(|file| self.apply(&file).map_err(|why| self.last_refusal = why).is_ok());
         }
+    }
+
+    /// Returns the newest file, with the other keys of the API servers listed after its own.
+    pub(super) fn newest_file_with_running_keys(&self) -> ClusterFile {
+        let newest = self.files.last().unwrap();
+        let mut keys = newest.keys();
+        for key in self.members().filter(|it| it.is_control_plane).flat_map(|it| it.disk.content.keys()) {
+            if !keys.contains(&key) {
+                keys.push(key);
+            }
+        }
+        newest.with_keys(&keys)
     }
 
     /// Describes the unfinished work of machine `at`.
