@@ -144,7 +144,6 @@ impl Simulator {
                 pending_body()
             }));
         }
-        // `clock_ms` reads the state, so it must not be called inside another read.
         let now_ms = self.0.server.store.clock_ms();
         let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
             ["api", _] | ["apis", _, _] => self.discovery(),

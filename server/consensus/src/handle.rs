@@ -242,8 +242,7 @@ impl<M: Machine> Consensus<M> {
     /// Use it to compare with times in the state.
     ///
     /// This time always advances and is never earlier than the state's latest timestamp. It may
-    /// therefore be ahead of the wall clocks if they were once set wrong. Do not call this inside
-    /// [`Consensus::read`].
+    /// therefore be ahead of the wall clocks if they were once set wrong.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
         self.inner.time.stamp().now_ms
@@ -251,7 +250,7 @@ impl<M: Machine> Consensus<M> {
 
     /// Returns the local time in milliseconds since the Unix epoch, corrected if a quorum of the
     /// voters' clocks disagrees. Use it for certificates and anything else that is compared with
-    /// clocks outside the fleet. Do not call this inside [`Consensus::read`].
+    /// clocks outside the fleet.
     #[must_use]
     pub fn clock_ms(&self) -> u64 {
         self.inner.time.clock_ms()

@@ -62,6 +62,10 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// The value must be stored in the state, so that it survives log compaction.
     fn latest(&self) -> Stamp;
 
+    /// Checks whether applying an entry, or waiting for a reader, can take long enough to delay Raft's
+    /// heartbeats. Entries are then applied on another thread, which costs each write 2 thread switches.
+    fn is_large(&self) -> bool;
+
     /// Adds the records named in `changes` to the hash that servers compare to detect diverged
     /// states. Equal states must add equal bytes. If an implementation hashes nothing, only the
     /// replies to commands are compared.

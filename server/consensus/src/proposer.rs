@@ -311,7 +311,10 @@ impl<M: Machine> ProposerState<M> {
 
     async fn wait(&mut self) -> Event<M> {
         let may_send = self.may_send();
-        let may_pack = may_send && self.parts.pending.has_room();
+        // Read once: another thread may apply an entry meanwhile, and 2 different answers would disable
+        // both wake-ups.
+        let has_room = self.parts.pending.has_room();
+        let may_pack = may_send && has_room;
         let leads = matches!(self.role, KnownLeader::Leads(_));
         let may_take = self.held.len() < FORWARDED_QUEUE_MAX && (may_send || !leads);
         let alarm = self.paused_until.or(self.delay.map(|delay| delay.until));
@@ -320,7 +323,7 @@ impl<M: Machine> ProposerState<M> {
         let (pause, paused) = (alarm.unwrap_or_else(Instant::now), alarm.is_some());
         // If commands are still queued, the window was full a moment ago. It may be free by now, so
         // watch for applied entries in that case too.
-        let full = !self.parts.pending.has_room() || (may_send && alarm.is_none() && !self.queued.is_empty());
+        let full = !has_room || (may_send && alarm.is_none() && !self.queued.is_empty());
         let closes = self.parts.closing.is_cancelled();
         let leaderless = self.role == KnownLeader::Nobody;
         let Self { parts, group, applied, entries, forward_ends, .. } = self;

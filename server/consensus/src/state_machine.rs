@@ -9,6 +9,7 @@ mod snapshot;
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use futures_util::{Stream, TryStreamExt as _};
@@ -20,7 +21,9 @@ use muster_storage::snapshots::Snapshots;
 use openraft::EntryPayload;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use sha2::Sha256;
+use tokio::runtime::{self, Handle, RuntimeFlavor};
 use tokio::sync::watch;
+use tokio::task::block_in_place;
 
 use super::changes::{Changes, Update, Watchers};
 use super::client_sessions::ClientSessions;
@@ -36,6 +39,13 @@ use super::types::{Entry, LogId, Membership, Part, ServerId, Snapshot, SnapshotM
 pub(super) use snapshot::restore;
 use snapshot::{SnapshotBuilder, publish_saved_index, save};
 
+/// The number of machines from which a state is large. One state hash can cover all of them.
+const LARGE_STATE_NODES: usize = 256;
+
+/// The estimated size from which a state is large, in bytes. Some commands measure the whole state. The
+/// estimate includes up to 16 MiB of recent commands, so a small state never reaches this.
+const LARGE_STATE_BYTES: u64 = 24 * 1024 * 1024;
+
 thread_local! {
     /// The memory address of the state that this thread has locked in [`Shared::read_machine`], or
     /// zero. Used to detect nested locking.
@@ -45,6 +55,10 @@ thread_local! {
 /// The state and its position in the log, shared between the applying task and readers.
 pub struct Shared<M: Machine> {
     current: RwLock<Current<M>>,
+    /// A copy of [`Machine::latest`], written while `current` is locked.
+    latest_ms: AtomicU64,
+    /// The runtime that runs Raft, if it can move its tasks to another thread.
+    runtime: Option<runtime::Id>,
     watchers: Watchers<M>,
     /// The last applied entry whose effects are readable.
     applied: watch::Sender<Option<LogId>>,
@@ -100,7 +114,13 @@ impl<M: Machine> Shared<M> {
     pub fn read(&self) -> RwLockReadGuard<'_, Current<M>> {
         debug_assert!(LOCKED.get() != std::ptr::from_ref(self).addr(), "a nested read of the state can deadlock");
         // A panic while applying ends the process, so a poisoned lock is never seen half-written.
-        self.current.read().unwrap_or_else(PoisonError::into_inner)
+        let wait = || self.current.read().unwrap_or_else(PoisonError::into_inner);
+        match self.current.try_read() {
+            Ok(current) => current,
+            // Heartbeats must continue while a task on Raft's thread waits for an entry to be applied.
+            Err(_) if self.runtime.is_some() && self.runtime == multi_thread_runtime() => block_in_place(wait),
+            Err(_) => wait(),
+        }
     }
 
     /// Calls `read` with the state locked. Debug builds panic if `read` locks the same state again.
@@ -110,6 +130,12 @@ impl<M: Machine> Shared<M> {
         let result = read(&current.machine);
         LOCKED.set(outer);
         result
+    }
+
+    /// Returns the state's latest timestamp in Unix milliseconds, without waiting for an entry that is
+    /// being applied.
+    pub(super) fn latest_ms(&self) -> u64 {
+        self.latest_ms.load(Ordering::Acquire)
     }
 
     /// Subscribes to future changes for which `concerns` returns true.
@@ -164,6 +190,7 @@ impl<M: Machine> Shared<M> {
         }
         current.last_applied = Some(entry.log_id);
         let stamp = current.machine.latest();
+        self.latest_ms.store(stamp.now_ms, Ordering::Release);
         let Current { machine, hashes, .. } = &mut *current;
         let closed =
             hashes.applied(index, entry.log_id.leader_id.term, machine, &done.changes).then(|| hashes.closed());
@@ -215,7 +242,10 @@ impl<M: Machine> Shared<M> {
 
     fn replace(&self, current: Current<M>) {
         let sessions = current.sessions.clone();
-        *self.write() = current;
+        let mut locked = self.write();
+        self.latest_ms.store(current.machine.latest().now_ms, Ordering::Release);
+        *locked = current;
+        drop(locked);
         self.checkpoints.send_replace(Arc::default());
         self.watchers.notify(&Update::Resync);
         if let Some(pending) = self.pending.get() {
@@ -233,6 +263,12 @@ impl<M: Machine> Shared<M> {
     fn note_applied(&self) {
         self.applied.send_replace(self.read().last_applied);
     }
+}
+
+/// Returns the caller's runtime, unless it has none that supports [`block_in_place`].
+fn multi_thread_runtime() -> Option<runtime::Id> {
+    let runtime = Handle::try_current().ok()?;
+    (runtime.runtime_flavor() == RuntimeFlavor::MultiThread).then(|| runtime.id())
 }
 
 /// The results of an entry, collected to notify callers and watchers afterwards.
@@ -266,14 +302,16 @@ impl<M: Machine> StateMachine<M> {
         saved: watch::Sender<Option<u64>>,
         log_progress: LogProgress,
     ) -> Result<Self, OpenError> {
-        let current = match snapshots.newest(purged.map(|id| id.index))? {
+        let current: Current<M> = match snapshots.newest(purged.map(|id| id.index))? {
             Some(snapshot) => restore(&codec::parse_meta(&snapshot.meta)?, &snapshot.state)?,
             None => Current::fresh(),
         };
         publish_saved_index(&saved, current.last_applied);
         let applied = watch::Sender::new(current.last_applied);
         let (watchers, checkpoints, pending) = Default::default();
-        let shared = Arc::new(Shared { current: RwLock::new(current), watchers, applied, checkpoints, pending });
+        let (latest_ms, current) = (AtomicU64::new(current.machine.latest().now_ms), RwLock::new(current));
+        let runtime = multi_thread_runtime();
+        let shared = Arc::new(Shared { current, latest_ms, runtime, watchers, applied, checkpoints, pending });
         Ok(Self { shared, snapshots, saved, log_progress })
     }
 
@@ -289,9 +327,18 @@ impl<M: Machine> StateMachine<M> {
         if let Some(last) = entries.last() {
             self.log_progress.wait_durable(last.log_id.index).await;
         }
-        let _guard = EndOnPanic("applying an entry");
-        entries.into_iter().for_each(|entry| self.shared.apply(entry));
-        self.shared.note_applied();
+        let shared = self.shared();
+        let is_large = shared.read().machine.is_large();
+        let apply = move || {
+            let _guard = EndOnPanic("applying an entry");
+            entries.into_iter().for_each(|entry| shared.apply(entry));
+            shared.note_applied();
+        };
+        if is_large {
+            blocking(apply).await;
+        } else {
+            apply();
+        }
     }
 }
 
@@ -372,6 +419,10 @@ impl Machine for State {
 
     fn latest(&self) -> Stamp {
         Stamp { now_ms: self.now_ms }
+    }
+
+    fn is_large(&self) -> bool {
+        self.nodes.len() >= LARGE_STATE_NODES || self.estimated_bytes() >= LARGE_STATE_BYTES
     }
 
     fn hash_changed(&self, changes: &BTreeSet<Change>, hash: &mut Sha256) {

@@ -99,7 +99,7 @@ async fn reconcile(server: &Server, due: DueClusters, silent: &mut BTreeMap<u64,
         state.clusters.keys().cloned().collect()
     });
     let mut nodes = 0;
-    // One read per cluster, because Raft's thread waits for each read before it applies an entry.
+    // One read per cluster, because no entry is applied during a read.
     for id in &clusters {
         server.store.read(|state| {
             let Some(cluster) = state.clusters.get(id) else { return };

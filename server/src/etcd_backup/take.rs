@@ -152,7 +152,6 @@ async fn until<T>(
     check: impl Fn(&State, &Cluster, u64) -> Option<T>,
 ) -> Result<T, OperationError> {
     loop {
-        // `now_ms` takes the state lock, so calling it inside `check` could deadlock.
         let now_ms = server.store.now_ms();
         let check = |state: &State| state.cluster(id).map(|cluster| check(state, cluster, now_ms)).transpose();
         let found = server.store.until_in_cluster(id, &check);

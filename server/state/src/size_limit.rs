@@ -25,13 +25,6 @@ pub(crate) struct StateSize {
     since: u64,
 }
 
-impl StateSize {
-    /// Estimates the current size in bytes, up to the limit.
-    pub(crate) fn estimate(self) -> u64 {
-        self.bytes.saturating_add(self.since).min(limits::STATE_BYTES_MAX)
-    }
-}
-
 /// How a command affects the size of the state. This determines the state size above which the
 /// command is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,6 +77,12 @@ impl Effect {
 }
 
 impl State {
+    /// Estimates the size of the state's JSON in bytes, up to the limit.
+    #[must_use]
+    pub fn estimated_bytes(&self) -> u64 {
+        self.weight.bytes.saturating_add(self.weight.since).min(limits::STATE_BYTES_MAX)
+    }
+
     /// Rejects a command if the state is too large for it.
     pub(crate) fn check_size_limit(
         &mut self,

@@ -46,7 +46,7 @@ impl State {
     pub fn to_snapshot(&self) -> Result<Vec<u8>, SnapshotError> {
         // A growing buffer would hold over twice the snapshot's size in memory. Unused capacity holds none.
         let mut bytes =
-            Vec::with_capacity(usize::try_from(self.weight.estimate().saturating_mul(2)).unwrap_or_default());
+            Vec::with_capacity(usize::try_from(self.estimated_bytes().saturating_mul(2)).unwrap_or_default());
         serde_json::to_writer(&mut bytes, &Out { version: self.version, state: self })
             .map_err(|err| SnapshotError::Damaged(err.to_string()))?;
         Ok(bytes)

@@ -52,6 +52,10 @@ impl Machine for StateStore {
         Stamp { now_ms: self.now_ms }
     }
 
+    fn is_large(&self) -> bool {
+        false
+    }
+
     fn to_snapshot(&self) -> Result<Vec<u8>, String> {
         serde_json::to_vec(self).map_err(|error| error.to_string())
     }

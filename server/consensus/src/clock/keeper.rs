@@ -53,7 +53,7 @@ impl<M: Machine> Timekeeper<M> {
         raft: Raft<M>,
         liveness: PeerLiveness,
     ) -> Self {
-        let reckoning = Mutex::new(ClockEstimate::new(id, clock.now_ms(), latest(&shared)));
+        let reckoning = Mutex::new(ClockEstimate::new(id, clock.now_ms(), shared.latest_ms()));
         Self { id, clock, shared, raft, liveness, began: Instant::now(), reckoning }
     }
 
@@ -64,7 +64,7 @@ impl<M: Machine> Timekeeper<M> {
     /// Updates the clock estimate with the local clock, the state's latest timestamp and the voter
     /// set, then calls `of` with the estimate and the monotonic time.
     fn with_estimate<T>(&self, of: impl FnOnce(&mut ClockEstimate, u64) -> T) -> T {
-        let (latest_ms, shown_ms) = (latest(&self.shared), self.clock.now_ms());
+        let (latest_ms, shown_ms) = (self.shared.latest_ms(), self.clock.now_ms());
         let voters = self.raft.metrics().borrow_watched().membership_config.voter_ids().collect();
         let mut reckoning = self.reckoning.lock().unwrap_or_else(PoisonError::into_inner);
         let at = self.elapsed_ms();
@@ -76,7 +76,7 @@ impl<M: Machine> Timekeeper<M> {
     /// timestamp.
     pub(crate) fn stamp(&self) -> Stamp {
         if is_planted(Bug::LeadersClock) {
-            return Stamp { now_ms: self.clock.now_ms().max(latest(&self.shared)) };
+            return Stamp { now_ms: self.clock.now_ms().max(self.shared.latest_ms()) };
         }
         Stamp { now_ms: self.with_estimate(|reckoning, at| reckoning.stamp(at)) }
     }
@@ -147,8 +147,4 @@ impl<M: Machine> Timekeeper<M> {
             });
         }
     }
-}
-
-fn latest<M: Machine>(shared: &Shared<M>) -> u64 {
-    shared.read().machine.latest().now_ms
 }

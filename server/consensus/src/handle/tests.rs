@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tempfile::TempDir;
 
 use super::*;
-use crate::machine::test_machine::{TestMachine, Write};
+use crate::machine::test_machine::{LARGE, TestMachine, Write};
 use crate::transport::NoPeers;
 use crate::{Clock, ProposeError, Role, Update, batcher};
 
@@ -36,6 +36,27 @@ async fn write(consensus: &Consensus<TestMachine>, text: &str) -> Result<u64, Pr
 
 fn texts(consensus: &Consensus<TestMachine>) -> Vec<String> {
     consensus.read(|machine| machine.notes.iter().map(|note| note.text.clone()).collect())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn concurrent_writers_of_a_large_state_read_their_own_writes_and_no_earlier_time() {
+    let home = tempfile::tempdir().unwrap();
+    let consensus = open(&home).await;
+    write(&consensus, LARGE).await.unwrap();
+    let mut writers = tokio::task::JoinSet::new();
+    for writer in 0..16 {
+        let consensus = consensus.clone();
+        writers.spawn(async move {
+            for text in (0..8).map(|turn| format!("{writer}.{turn}")) {
+                let count = usize::try_from(write(&consensus, &text).await.unwrap()).unwrap();
+                let (note, now_ms) = consensus.read(|machine| (machine.notes[count - 1].clone(), consensus.now_ms()));
+                assert!(note.text == text && note.now_ms <= now_ms, "{note:?} at {now_ms}");
+            }
+        });
+    }
+    writers.join_all().await;
+    assert_eq!(texts(&consensus).len(), 1 + 16 * 8);
+    consensus.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -16,6 +16,8 @@ use crate::types::Batch;
 pub const NEWER: &str = "newer";
 /// The prefix of notes that may be delayed for batching.
 pub const CAN_WAIT: &str = "can wait";
+/// The first note of a state that counts as large.
+pub const LARGE: &str = "large state";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TestMachine {
@@ -73,6 +75,10 @@ impl Machine for TestMachine {
 
     fn latest(&self) -> Stamp {
         Stamp { now_ms: self.notes.iter().map(|note| note.now_ms).max().unwrap_or(0) }
+    }
+
+    fn is_large(&self) -> bool {
+        self.notes.first().is_some_and(|note| note.text == LARGE)
     }
 
     fn hash_changed(&self, changes: &BTreeSet<String>, hash: &mut Sha256) {

@@ -5,7 +5,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::changes::WATCHER_ENTRIES_MAX;
-use crate::machine::test_machine::{TestMachine, mk_batch, mk_proposal};
+use crate::machine::test_machine::{LARGE, TestMachine, mk_batch, mk_proposal};
 use crate::proposal::ProposalId;
 use crate::types::Peer;
 
@@ -72,6 +72,43 @@ async fn other_tasks_run_while_the_state_is_copied_for_a_snapshot() {
 }
 
 #[tokio::test]
+async fn other_tasks_run_and_read_the_time_while_an_entry_waits_for_a_large_state() {
+    let home = tempfile::tempdir().unwrap();
+    let mut machine = mk_machine(&home);
+    machine.apply_entries([mk_entry(1, &[LARGE])]).await;
+    let (shared, clock) = (machine.shared(), machine.shared());
+    let ((lock, locked), (release, released)) = (std::sync::mpsc::channel(), std::sync::mpsc::channel());
+    let reader = std::thread::spawn(move || {
+        let _guard = shared.read();
+        lock.send(()).unwrap();
+        released.recv_timeout(std::time::Duration::from_secs(40))
+    });
+    locked.recv().unwrap();
+    tokio::spawn(async move {
+        // A waiting writer blocks new readers.
+        while clock.current.try_read().is_ok() {
+            tokio::task::yield_now().await;
+        }
+        release.send(clock.latest_ms())
+    });
+    machine.apply_entries([mk_entry(2, &["a"])]).await;
+    assert_eq!((reader.join().unwrap(), machine.shared.latest_ms()), (Ok(101), 102));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn other_tasks_run_while_a_task_on_rafts_thread_waits_to_read_the_state() {
+    let home = tempfile::tempdir().unwrap();
+    let shared = mk_machine(&home).shared();
+    let (reader, (ran, has_run)) = (shared.clone(), std::sync::mpsc::channel());
+    let _applying = shared.write();
+    tokio::spawn(async move {
+        tokio::spawn(async move { ran.send(()) });
+        reader.known_generation(1)
+    });
+    assert_eq!(has_run.recv_timeout(std::time::Duration::from_secs(40)), Ok(()));
+}
+
+#[tokio::test]
 async fn commands_without_a_proposal_id_are_always_applied() {
     let home = tempfile::tempdir().unwrap();
     let mut machine = mk_machine(&home);
@@ -91,6 +128,7 @@ async fn duplicate_proposal_is_ignored_even_after_the_state_is_restored_from_a_s
     let mut installed = mk_machine(&other);
     installed.install_snapshot(&built.meta, built.snapshot).await.unwrap();
     for mut machine in [mk_machine(&home), installed] {
+        assert_eq!(machine.shared.latest_ms(), 100);
         machine.apply_entries([mk_sent(4, 1, None, &["a"]), mk_sent(5, 2, None, &["b"])]).await;
         assert_eq!(texts(&machine), ["a", "b"]);
         assert_eq!(machine.shared.known_generation(2), 4);
