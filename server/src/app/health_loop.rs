@@ -91,6 +91,10 @@ pub(super) async fn run(stage: Stage, reporter: HealthReporter) {
         tick.tick().await;
         let HealthInputs { sealed, store, own_identity, serves } = stage.0.borrow().clone();
         metrics::sealed(sealed.is_some());
+        if let Some(store) = &store {
+            // Raft's heartbeats can outlast a hung state machine, but the liveness check must not.
+            store.read(|_| ());
+        }
         let status = store.as_ref().map(|store| store.status());
         let silence = store.as_ref().and_then(StateStore::unconfirmed_for).filter(|_| serves);
         metrics::has_quorum(serves && silence.is_none());
