@@ -119,6 +119,16 @@ all_three_vote() { [ "$(fleet 'server list' | grep -cE ' (Leader|Follower) ')" =
 retry 600 all_three_vote
 on first 'muster server list'
 
+section "systemd replaces a server that hangs"
+pid() { run "$1" 'systemctl show --value -p MainPID muster'; }
+healthy=$(pid first) hung=$(pid second)
+on second "kill -STOP $hung"
+retry 120 run second 'journalctl -u muster | grep -F "Watchdog timeout"'
+retry 600 run second 'systemctl is-active muster'
+retry 600 all_three_vote
+[ "$(pid second)" != "$hung" ] || die "the hung server still runs"
+[ "$(pid first) $(run first 'systemctl show --value -p NRestarts muster')" = "$healthy 0" ] || die "a healthy server was restarted"
+
 section "back up and restore the fleet"
 on first 'install -d -m 0700 /srv/backup; cd /srv/backup; muster backup fleet.muster --key-file backup.key'
 on first 'cd /srv/backup; muster backup verify fleet.muster --key-file backup.key'
@@ -136,7 +146,6 @@ run first 'while [ ! -e /srv/stop ]; do muster -q token create --cluster prod --
 users=$!
 run first 'until [ -e /srv/stop ]; do muster demo --on-fleet --nodes 20 --fault machines-restart || exit; done >/srv/simulated 2>&1' &
 machines=$!
-pid() { run "$1" 'systemctl show --value -p MainPID muster'; }
 leader=$(fleet 'server list' | awk '/ Leader / {print $1}'); servers=(first second third)
 for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader is last
   before=$(pid "$server")

@@ -84,7 +84,7 @@ impl Stage {
     }
 }
 
-/// Reports health and Raft's metrics until the future is dropped.
+/// Reports health and Raft's metrics, and resets systemd's watchdog, until the future is dropped.
 pub(super) async fn run(stage: Stage, reporter: HealthReporter) {
     let (mut before, mut tick) = (metrics::Raft::default(), interval(CHECK_INTERVAL));
     loop {
@@ -103,6 +103,7 @@ pub(super) async fn run(stage: Stage, reporter: HealthReporter) {
             checks.extend([certificate(&own_identity.peer(), store.clock_ms()), clock(status, now_ms())]);
         }
         reporter.report(checks);
+        let _ = sd_notify::notify(&[sd_notify::NotifyState::Watchdog]);
         if let Some(status) = status {
             let now = raft_metrics(&status);
             metrics::raft(&before, &now);
