@@ -374,6 +374,10 @@ pub struct Cycle {
     pub step: Step,
     /// The drain options, which override those of the rollout and the pool.
     pub drain: DrainOptions,
+    /// What `drain` returns to if the user's drain that is queued behind this work is cancelled.
+    /// `None` unless such a drain has added its options.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub own_drain: Option<DrainOptions>,
     /// Whether this machine's drain and job proceed even if another machine has failed or the
     /// cluster-wide health checks have not passed.
     pub now: bool,
@@ -456,6 +460,7 @@ impl Cycle {
             purpose,
             step,
             drain: DrainOptions::default(),
+            own_drain: None,
             now: false,
             hold: (step == Step::Held).then(|| Hold { since_ms: now_ms, drain: DrainOptions::default() }),
             began_ms: now_ms,
@@ -481,8 +486,18 @@ impl Cycle {
         if step == Step::Held {
             // The options of the work that has ended must not apply to a later drain.
             let drain = self.keep_cordon(&DrainOptions::default(), now_ms).drain.clone();
-            (self.purpose, self.drain, self.now) = (Purpose::Drain, drain, false);
+            (self.purpose, self.drain, self.own_drain, self.now) = (Purpose::Drain, drain, None, false);
         }
+    }
+
+    /// Overrides the drain options with those of a request that has the given `purpose`.
+    pub(crate) fn override_drain(&mut self, options: &DrainOptions, purpose: Purpose) {
+        if purpose == self.purpose {
+            self.own_drain.iter_mut().for_each(|own| *own = options.or(own));
+        } else {
+            self.own_drain.get_or_insert_with(|| self.drain.clone());
+        }
+        self.drain = options.or(&self.drain);
     }
 
     /// Returns the machine's hold. If it has none, begins one with these options.

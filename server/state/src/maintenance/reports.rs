@@ -355,7 +355,10 @@ impl Node {
     pub(crate) fn cancel_work(&mut self, purpose: Purpose, now_ms: u64) {
         let own = &mut self.maintenance;
         own.request.take_if(|request| request.purpose == purpose);
-        let Some(cycle) = own.cycle.as_ref().filter(|cycle| !cycle.is_ending()) else { return };
+        let Some(cycle) = own.cycle.as_mut().filter(|cycle| !cycle.is_ending()) else { return };
+        if let Some(options) = cycle.own_drain.take_if(|_| purpose == Purpose::Drain) {
+            cycle.drain = options;
+        }
         let must_finish = purpose == Purpose::Reboot && cycle.is_at_work() && own.failure.is_none();
         // A cordon without a hold only waits for the queued work.
         if (cycle.purpose == purpose && !must_finish) || (cycle.step == Step::Held && cycle.hold.is_none()) {

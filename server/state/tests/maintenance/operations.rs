@@ -201,6 +201,20 @@ fn options_of_completed_or_cancelled_work_do_not_apply_to_a_later_drain() {
 }
 
 #[test]
+fn cancelled_drain_takes_only_its_own_options_from_the_reboot_that_it_has_joined() {
+    let mut fleet = Fleet { has_budget: true, ..Fleet::new() };
+    let timeout = |seconds| DrainOptions { timeout: Some(Seconds(seconds)), ..DrainOptions::default() };
+    fleet.world.done(MaintainNodes { drain: timeout(600), ..ask(NodeAction::Reboot, &id(4)) });
+    fleet.begin_cycle(&id(4));
+    let drain = DrainOptions { disable_eviction: Some(true), ..timeout(700) };
+    fleet.world.done(MaintainNodes { drain: drain.clone(), ..ask(NodeAction::Drain, &id(4)) });
+    assert_eq!(fleet.sync().sync.drain[0].options, drain);
+    fleet.world.done(MaintainNodes { drain: timeout(800), ..ask(NodeAction::Reboot, &id(4)) });
+    fleet.world.done(cancel(&fleet.world, Kind::Drain));
+    assert_eq!(fleet.sync().sync.drain[0].options, timeout(800));
+}
+
+#[test]
 fn drain_does_not_take_a_reboot_without_evictions_for_its_own_work() {
     let mut fleet = Fleet::new();
     let drain = DrainOptions { skip: Some(true), ..DrainOptions::default() };

@@ -218,7 +218,7 @@ impl MaintainNodes {
         match (self.action, &mut own.cycle) {
             (NodeAction::Drain, Some(cycle)) if cycle.is_active() && !cycle.is_ending() => {
                 cycle.keep_cordon(&self.drain, now_ms);
-                cycle.drain = self.drain.or(&cycle.drain);
+                cycle.override_drain(&self.drain, Purpose::Drain);
                 cycle.now |= now && cycle.purpose == Purpose::Drain;
                 // The drain of other work may leave Pods that this one must evict.
                 own.request = request(Purpose::Drain).filter(|_| cycle.purpose != Purpose::Drain);
@@ -226,10 +226,11 @@ impl MaintainNodes {
             (NodeAction::RestartKubelet, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
             (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
-                (cycle.drain, cycle.now) = (self.drain.or(&cycle.drain), cycle.now || now);
+                cycle.override_drain(&self.drain, Purpose::Reboot);
+                cycle.now |= now;
             }
             (NodeAction::Reboot, _) => own.request = request(Purpose::Reboot),
-            (NodeAction::Retry, cycle) => cycle.iter_mut().for_each(|cycle| cycle.drain = self.drain.or(&cycle.drain)),
+            (NodeAction::Retry, cycle) => cycle.iter_mut().for_each(|it| it.override_drain(&self.drain, it.purpose)),
             (NodeAction::Uncordon, cycle) => {
                 cycle.get_or_insert_with(|| Cycle::new(Purpose::Drain, Step::Held, now_ms)).hold = None;
                 own.request = None;
