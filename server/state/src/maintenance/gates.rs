@@ -25,7 +25,7 @@ use super::{
     record::{ClusterMaintenance, Cycle, Purpose, Stage, Step},
 };
 use crate::{
-    Change, ClusterId, NodeId, Reason, State,
+    Change, ClusterId, NodeId, NodeName, Reason, State,
     disruption::{Disruption, Override},
     limits,
     message::{Message, ToMessage, msg},
@@ -236,7 +236,13 @@ impl State {
         let now_ms = self.now_ms;
         let (Some(cluster), Some(node)) = (self.clusters.get(cluster), self.nodes.get(id)) else { return };
         let delay = cluster.pool_of(node).map(|pool| pool.health_gate.delay).unwrap_or_default();
-        let of_addons = cluster.maintenance.gate.addons.as_ref().map(|problem| problem.message.to_message());
+        // The removal that would repair the add-on may need this node's place in the budget.
+        let is_leaving = |name: &str| {
+            let other = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
+            other.is_some_and(|other| other.maintenance.removal.is_some())
+        };
+        let addons = cluster.maintenance.gate.addons.as_ref().filter(|problem| !is_leaving(&problem.node));
+        let of_addons = addons.map(|problem| problem.message.to_message());
         let of_cluster = if self.are_leases_renewed(cluster) { of_addons } else { Some(self.lease_wait(cluster)) };
         let cycle = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.as_mut());
         let Some(cycle) = cycle.filter(|cycle| cycle.step == Step::Verifying) else { return };

@@ -215,6 +215,22 @@ fn cancelled_drain_takes_only_its_own_options_from_the_reboot_that_it_has_joined
 }
 
 #[test]
+fn health_gate_leaves_the_budget_to_the_removal_that_would_repair_an_addon() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run_to(&id(4), JobKind::UpdateKubelet);
+    let node = fleet.world.node(&id(5)).label();
+    fleet.addons = Some(AddonProblem { message: "CoreDNS has no available replica".into(), node });
+    fleet.run();
+    assert_eq!(fleet.step(&id(4)), Some(Step::Verifying));
+    fleet.has_budget = true;
+    fleet.world.done(removal(5));
+    fleet.world.now_ms += 60_000;
+    fleet.run();
+    assert_eq!([4, 5].map(|it| fleet.step(&id(it))), [None, Some(Step::Draining)], "{:?}", fleet.waits());
+}
+
+#[test]
 fn drain_does_not_take_a_reboot_without_evictions_for_its_own_work() {
     let mut fleet = Fleet::new();
     let drain = DrainOptions { skip: Some(true), ..DrainOptions::default() };
