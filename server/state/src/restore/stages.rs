@@ -124,6 +124,7 @@ impl State {
         let old: Vec<NodeId> = self.old_control_planes(cluster).map(|node| node.id.clone()).collect();
         self.update_nodes_of(id, |node| {
             node.maintenance.request = None;
+            let is_held = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.hold.is_some());
             // Nothing has changed on a node that Muster has only drained, so it needs no cordon.
             let cycle =
                 node.maintenance.cycle.as_mut().filter(|it| it.hold.is_none() && !it.is_at_work() && !it.is_ending());
@@ -131,7 +132,8 @@ impl State {
             node.hold(why.clone(), now_ms);
             if old.contains(&node.id) {
                 node.withdraw_jobs(|_| true, why.clone(), now_ms);
-                node.maintenance.cycle = None;
+                // A user's drain is repeated once the machine has joined again.
+                node.maintenance.cycle.take_if(|_| !is_held);
             }
             // A worker's removal continues if it cannot be cancelled, even if it has had to start again.
             if node.maintenance.removal.as_ref().is_some_and(|it| it.stage == RemovalStage::Drain) {

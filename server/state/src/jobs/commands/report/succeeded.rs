@@ -17,6 +17,9 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, members: &[EtcdMemb
     let text = msg::step_completed(&at.kind.step_id(), &at.elapsed_ms);
     state.node_event(false, Reason::StepDone, text, at.node);
     token.iter().for_each(|token| state.revoke_bootstrap_token(token));
+    if at.kind == JobKind::WaitReady {
+        state.drain_rejoined(at.node);
+    }
     if let Some(place) = place {
         unblock_others(state, at, &place, members);
     }
