@@ -5,11 +5,12 @@
 #   quorum_lost    Two control planes are destroyed. The survivor's data is newer than the snapshot, and is used.
 #   again          One snapshot is restored twice. Revisions move forward, and a worker that joined later registers again.
 #   rejoined       A worker joins again after the snapshot, with another name and Pod CIDR. It runs Pods after the restore.
+#   drained        A control plane that was drained after the snapshot joins again, and stays cordoned until the user uncordons it.
 #   old_members    Two control planes are off during the restore, and are then powered on. If it runs first, no snapshot exists yet.
 #   all_destroyed  All control planes are destroyed, after their configuration was changed by hand.
 #   site_lost      Muster's server is destroyed too. The bucket and the backup key are enough.
 set -euo pipefail
-SECTIONS=(refusals quorum_lost again rejoined old_members all_destroyed site_lost)
+SECTIONS=(refusals quorum_lost again rejoined drained old_members all_destroyed site_lost)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -105,6 +106,19 @@ test_rejoined() {
   kubectl delete pod after --grace-period 1
   muster node remove renamed --yes
   destroy n5
+  check_restored 3 1
+}
+
+test_drained() {
+  local since=$EPOCHREALTIME number
+  unschedulable() { kubectl get nodes --field-selector spec.unschedulable=true -o name || echo unknown; }
+  number=$(take_snapshot)
+  muster node drain n2 --yes
+  check_succeeds "the snapshot is restored" muster cluster restore lab --snapshot "$number" --yes
+  forget_writes_since "$since"
+  check_eventually 60 "the control plane is cordoned again" node/n2 unschedulable
+  muster node uncordon n2
+  check_eventually 60 "it returns to service" "" unschedulable
   check_restored 3 1
 }
 
