@@ -337,9 +337,10 @@ fn drained_node_is_drained_again_after_a_restore_of_a_paused_cluster() {
 }
 
 #[test]
-fn drained_control_plane_is_drained_again_after_a_restore() {
+fn drained_control_plane_is_drained_again_after_a_restore_of_a_paused_cluster() {
     for at in 0..WORKER {
-        let model = run(&[Op::Snapshot, Op::Drain(at, Urgency::Normal), Op::Settle, Op::RestoreCluster(0), Op::Settle]);
+        let drained = [Op::Snapshot, Op::Drain(at, Urgency::Normal), Op::Settle, Op::Pause, Op::CloseWindow];
+        let model = run(&[&drained[..], &[Op::RestoreCluster(0), Op::Settle]].concat());
         let cordoned: Vec<usize> = (0..MACHINES).filter(|it| model.is_cordoned(*it)).collect();
         assert_eq!((cordoned, model.work_of(at)), (vec![at], vec!["drain Held".to_owned()]), "{}", model.describe());
     }

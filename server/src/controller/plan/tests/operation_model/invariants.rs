@@ -92,6 +92,8 @@ pub(super) struct NodeMemory {
     awaits_work: bool,
     /// Whether it stays cordoned until a user acts.
     is_held: bool,
+    /// Whether it is a control plane whose join waits for its new Node, which has no cordon.
+    awaits_new_node: bool,
     /// When its last maintenance began.
     began_ms: u64,
     /// The IDs and creation times of its instructions.
@@ -159,12 +161,17 @@ impl Model {
     fn watch_drain(&mut self, at: usize) {
         let cycle = self.node(at).and_then(|node| node.maintenance.cycle.as_ref());
         let cycle = cycle.map(|it| (it.began_ms, it.purpose, it.step));
+        let ends_join = self.instructions(at).any(|job| job.kind == JobKind::WaitReady);
         let memory = &mut self.memory.nodes[at];
+        let has_new_node =
+            std::mem::replace(&mut memory.awaits_new_node, ends_join && self.machines[at].is_control_plane);
         memory.awaits_work &= matches!(cycle, Some((.., Step::Draining | Step::Drained)));
         let was_held = std::mem::replace(&mut memory.is_held, matches!(cycle, Some((.., Step::Held))));
         let Some((began_ms, purpose, step)) = cycle else { return };
         let is_new = std::mem::replace(&mut memory.began_ms, began_ms) != began_ms;
-        if step != Step::Draining || !(is_new || (was_held && !self.memory.has_returned_pods)) {
+        // A drain that a restore has undone is repeated at once, even in a paused cluster.
+        let is_undone = self.memory.has_returned_pods || has_new_node;
+        if step != Step::Draining || !(is_new || (was_held && !is_undone)) {
             return;
         }
         let of_rollout = (purpose == Purpose::Update && self.memory.rollout_ignores_window).then_some(Urgency::Normal);
