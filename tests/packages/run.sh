@@ -16,6 +16,9 @@ if ! [ -e "$work/.debian" ]; then
   rm -rf "$system"/var/cache/apt/archives/*.deb "${system:?}/dev"/*
   touch "$work/.debian"
 fi
+# The first boot would enable networkd. The test sets the addresses itself, so network-online.target would wait for two minutes.
+ln -sf /dev/null "$system/etc/systemd/system/systemd-networkd.service"
+ln -sf /dev/null "$system/etc/systemd/system/systemd-networkd-wait-online.service"
 rm -rf "$work/machines"; mkdir "$work/machines"
 [ -z "${HERE:-}" ] || exec "$here/machines.sh" "$packages" "$system" "$work/machines"
 
