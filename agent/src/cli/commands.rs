@@ -317,12 +317,12 @@ fn invoking_user() -> String {
 }
 
 fn delete_state_dir(dirs: &DirectoryArgs) -> ExitCode {
-    match std::fs::remove_dir_all(&dirs.state_dir) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => exit_with_message(
+    match muster_common::files::remove_all(&dirs.state_dir) {
+        Err(error) => exit_with_message(
             1,
             &format!("the machine was reset, but {} could not be removed: {error}", dirs.state_dir.display()),
         ),
-        _ => exit_with_message(
+        Ok(()) => exit_with_message(
             0,
             "the machine was reset and its identity deleted; its Node object and fleet record must be removed \
              separately",

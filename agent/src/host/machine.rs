@@ -196,12 +196,7 @@ impl Host for Machine {
     }
 
     fn remove_all(&self, path: &str) -> io::Result<()> {
-        let path = self.resolve(path);
-        match fs::symlink_metadata(&path) {
-            Ok(meta) if meta.is_dir() => fs::remove_dir_all(path),
-            Ok(_) => files::remove(&path),
-            Err(_) => Ok(()),
-        }
+        files::remove_all(&self.resolve(path))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -257,7 +252,8 @@ impl Host for Machine {
         let link = at.with_file_name(format!(".{name}.link"));
         files::remove(&link)?;
         std::os::unix::fs::symlink(name, &link)?;
-        fs::rename(link, at)
+        fs::rename(link, &at)?;
+        files::sync_directory(files::parent_dir(&at))
     }
 
     fn pod_processes(&self, programs: &[&'static str]) -> Vec<PodProcess> {

@@ -46,7 +46,25 @@ pub fn replace_vectored(path: &Path, mode: u32, parts: &[&[u8]]) -> io::Result<(
 /// # Errors
 /// Returns any I/O error from removing the file or syncing its directory.
 pub fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
+    sync_removal(path, fs::remove_file(path))
+}
+
+/// Removes a file, or a directory with all that it contains, durably. Does not follow a symlink. A
+/// missing path is not an error.
+///
+/// # Errors
+/// Returns any I/O error from the removal or from syncing the parent directory.
+pub fn remove_all(path: &Path) -> io::Result<()> {
+    match fs::symlink_metadata(path) {
+        Ok(metadata) if metadata.is_dir() => sync_removal(path, fs::remove_dir_all(path)),
+        Ok(_) => remove(path),
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn sync_removal(path: &Path, removal: io::Result<()>) -> io::Result<()> {
+    match removal {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
         Ok(()) => sync_directory(parent_dir(path)),
@@ -124,6 +142,19 @@ mod tests {
     fn removing_missing_file_succeeds() {
         let dir = tempfile::tempdir().unwrap();
         remove(&dir.path().join("absent")).unwrap();
+    }
+
+    #[test]
+    fn removing_a_tree_does_not_follow_a_symlink() {
+        let dir = tempfile::tempdir().unwrap();
+        let (tree, link) = (dir.path().join("tree"), dir.path().join("link"));
+        make_directory(&tree.join("inner"), 0o700).unwrap();
+        std::os::unix::fs::symlink(&tree, &link).unwrap();
+        remove_all(&link).unwrap();
+        assert!(tree.join("inner").exists());
+        remove_all(&tree).unwrap();
+        remove_all(&tree).unwrap();
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
     }
 
     #[test]

@@ -166,8 +166,7 @@ fn clear(data_dir: &Path) -> anyhow::Result<()> {
         if path.ends_with("lost+found") {
             continue;
         }
-        let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
-        removed.with_context(context)?;
+        muster_common::files::remove_all(&path).with_context(context)?;
     }
     Ok(())
 }

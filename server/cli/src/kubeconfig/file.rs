@@ -41,7 +41,8 @@ pub(super) fn add(environment: &Environment, own: &Value) -> Result<PathBuf, Fai
         _ => failed(error.to_string()),
     })?;
     let outcome = rewrite(&path, own);
-    let unlocked = fs::remove_file(&lock).map_err(|error| error.to_string());
+    // The rewrite has synced the directory with the lock in it, so a power cut would bring the lock back.
+    let unlocked = files::remove(&lock).map_err(|error| error.to_string());
     outcome.and(unlocked).map_err(failed)?;
     Ok(path)
 }
