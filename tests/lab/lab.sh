@@ -343,9 +343,10 @@ save_logs() {
   done
 }
 cleanup() {
-  local status=$? journal
+  local status=$? command=$BASH_COMMAND journal
   set +e
   trap '' TERM INT
+  [ "$status" = 0 ] || echo "the test ended at: $command" >&2
   [ ! -e "$WORK/failed" ] || status=1
   if [ "$status" = 0 ] && [ ! -e "$WORK/verified" ]; then echo "error: the test did not call verify_cluster" >&2; status=1; fi
   if [ "$status" != 0 ]; then
