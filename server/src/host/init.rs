@@ -245,6 +245,10 @@ impl Service<'_> {
         } else if unit.get("StatusText").starts_with(SEALED_STATUS) {
             let fix = key_fix("restore the seal key that [seal] in the server's settings names");
             Some((Exit::Sealed, "cannot decrypt its data".to_owned(), fix))
+        } else if timed_out && unit.get("ActiveState") == "inactive" {
+            let what = format!("has not started after {} s: systemd waits for another unit", self.timeout.as_secs());
+            let fix = "find that unit with systemctl list-jobs; if it is network-online.target, bring the network up";
+            Some((Exit::TimedOut, what, fix.to_owned()))
         } else if timed_out {
             let what = format!("is not ready after {} s, and keeps trying", self.timeout.as_secs());
             let fix = "start the fleet's other servers if it has any, and run muster doctor";

@@ -140,6 +140,7 @@ fn init_shows_the_service_log_and_suggests_a_fix_if_the_service_fails_to_start()
         (CRASHED.replace("=1", "=243"), Exit::Failed, "systemd-creds encrypt"),
         (format!("{STARTING}\nStatusText={SEALED_STATUS}wrong key"), Exit::Sealed, "systemd-creds encrypt"),
         (STARTING.to_owned(), Exit::TimedOut, "other servers"),
+        (STOPPED.to_owned(), Exit::TimedOut, "list-jobs"),
     ] {
         let Failure { exit: found, message, next, .. } = host.init(false, &[STOPPED, &state]).unwrap_err();
         assert!(message.ends_with("\n  error: port  [2Jin use") && !message.contains("old failure"), "{message}");
