@@ -28,6 +28,7 @@ impl Member {
             cluster_id: status.header.map(|header| format!("{:x}", header.cluster_id)).unwrap_or_default(),
         });
         let id = format!("{:x}", self.id);
-        MemberReport { id, name: self.name, peer_urls: self.peer_ur_ls, learner: self.is_learner, status }
+        let (name, peer_urls, learner) = (self.name, self.peer_ur_ls, self.is_learner);
+        MemberReport { id, name, peer_urls, learner, status, outage: String::new() }
     }
 }

@@ -79,8 +79,8 @@ fn etcd_report(state: &State, cluster: &Cluster) -> EtcdReport {
         id: hex::encode(&Sha256::digest(name)[..8]),
         name: name.to_owned(),
         peer_urls: vec![format!("https://{name}:2380")],
-        learner: false,
         status: Some(MemberStatus { version: version.to_owned(), has_leader: true, ..MemberStatus::default() }),
+        ..MemberReport::default()
     };
     // A member is gone from the moment that its removal is scheduled.
     let is_listed = |node: &&Node| {

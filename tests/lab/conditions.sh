@@ -5,14 +5,14 @@
 # expected condition. After the repair, both must clear without a command. The default is every case except `quiet`:
 #
 #   quorum-lost  etcd-member-down  etcd-near-quota  etcd-no-space  api-server-crash-loop  endpoint-down  schedulers-stopped
-#   controller-managers-stopped  dns-down  node-deleted  kubelet-stopped  machine-off
+#   controller-managers-stopped  dns-down  node-deleted  kubelet-stopped  machine-off  etcd-crash-loop  disk-full
 #   rbac-deleted     Muster must restore its own RBAC
 #   quiet [MINUTES]  For 30 minutes by default, a healthy cluster must raise no problem and add no entry to the Raft log
 set -euo pipefail
 # shellcheck source=tests/common.sh
 . "$(dirname "$0")/../common.sh"
 SECTIONS=(quorum-lost etcd-member-down etcd-near-quota etcd-no-space api-server-crash-loop endpoint-down schedulers-stopped
-  controller-managers-stopped dns-down node-deleted kubelet-stopped machine-off rbac-deleted)
+  controller-managers-stopped dns-down node-deleted kubelet-stopped machine-off etcd-crash-loop disk-full rbac-deleted)
 VARIANTS=(quiet)
 DETECTION_TIMEOUT=60 CLEARING_TIMEOUT=180 QUIET_MINUTES=30
 QUOTA_BYTES=$((64 * 1024 * 1024))
@@ -34,6 +34,8 @@ FAULTS=(
   'node-deleted                ;NodesReady False/NodeMissing \[n4\]                    ;NodeMissing: .*n4       ;0'
   "kubelet-stopped             ;NodesReady False/NodeNotReady \[n4\]                   ;KubeletDown: .*n4       ;$NODE_GRACE"
   "machine-off                 ;NodesReady False/NodeNotReady \[n4\]                   ;Silent: .*n4            ;$NODE_GRACE"
+  'etcd-crash-loop             ;EtcdMembersReady False/MemberDown \[n3\].*no such file ;EtcdMembersReady:       ;0'
+  'disk-full                   ;NodeResourcesAvailable False/DiskPressure \[n4\]       ;NodeResourcesAvailable: ;0'
 )
 declare -A CONDITION CAUSE DELAY
 CASES=()
@@ -138,6 +140,22 @@ repair_kubelet-stopped() { node exec n4 systemctl start kubelet; }
 # Other tests cover the loss of unsynced writes.
 break_machine-off() { node exec n4 sync --file-system / && node off n4; }
 repair_machine-off() { node on n4; }
+
+# A missing certificate stands in for damaged data.
+PEER_CERTIFICATE=/etc/kubernetes/pki/etcd/peer.crt
+break_etcd-crash-loop() {
+  node exec n3 sh -ec "mv $PEER_CERTIFICATE /root/; pkill -KILL ^etcd" &&
+    retry 120 node exec n3 sh -c 'grep -q "\"fatal\".*no such file" /var/log/pods/kube-system_etcd-*/*/*.log'
+}
+repair_etcd-crash-loop() { node exec n3 mv /root/peer.crt "$PEER_CERTIFICATE"; }
+
+break_disk-full() {
+  # shellcheck disable=SC2016 # for the machine's shell
+  node exec n4 sh -c 'fallocate --length $(($(df -B1 --output=avail / | tail -n 1) - 600000000)) /var/log/large' &&
+    kubectl wait node/n4 --for condition=DiskPressure --timeout 2m
+}
+# The restart saves the kubelet's transition period of 5 minutes.
+repair_disk-full() { node exec n4 sh -ec 'rm /var/log/large; systemctl restart kubelet'; }
 
 # --- Cases
 
@@ -268,7 +286,7 @@ EDIT="/^    init:/d; /^    join:/d; /patches:/d
   s|^      role: worker|&\n      taints: [\"muster.example/lab=yes:NoSchedule\"]|" cluster 3 1
 wait_until_healthy 120
 # EtcdDataIntact appears after the first probe of the data.
-check_eventually 60 "all 15 conditions of a healthy cluster are reported" 15 count . conditions
+check_eventually 60 "all 16 conditions of a healthy cluster are reported" 16 count . conditions
 conditions
 
 for CASE in "${CASES[@]}"; do

@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, IntoStaticStr, VariantArray};
 
+/// Follows a static Pod's name in an agent's explanation of an outage, if its container keeps exiting.
+pub const CRASH_LOOPING: &str = "is crash-looping";
+
 /// The status of a condition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, IntoStaticStr, VariantArray)]
 pub enum ConditionStatus {
@@ -75,6 +78,8 @@ pub enum ClusterCondition {
     SchedulerReady,
     /// Every Node is Ready, and every joined machine has a Node.
     NodesReady,
+    /// No kubelet reports that its Node is short of disk space, memory or process IDs.
+    NodeResourcesAvailable,
     /// The cluster's DNS Service has a ready endpoint.
     #[strum(serialize = "DNSReady")]
     DnsReady,
@@ -107,7 +112,11 @@ impl ClusterCondition {
     /// Returns whether the control plane counts as degraded while this condition is unhealthy.
     #[must_use]
     pub const fn affects_control_plane(self) -> bool {
-        self.is_probed() && !matches!(self, Self::EtcdSpaceAvailable | Self::NodesReady | Self::DnsReady)
+        self.is_probed()
+            && !matches!(
+                self,
+                Self::EtcdSpaceAvailable | Self::NodesReady | Self::NodeResourcesAvailable | Self::DnsReady
+            )
     }
 }
 

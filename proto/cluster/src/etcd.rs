@@ -29,6 +29,9 @@ pub struct MemberReport {
     /// The etcd member's status. `None` if the member did not respond, or responded with a
     /// different member ID.
     pub status: Option<MemberStatus>,
+    /// Why the member is down, as `on NODE. Agent reported: …`. Only the leader sets it. Empty if unknown.
+    #[serde(skip)]
+    pub outage: String,
 }
 
 /// A member's response to `Maintenance.Status` (etcd `api/etcdserverpb/rpc.proto`).

@@ -79,7 +79,7 @@ struct Watcher<'a> {
     failures: u32,
 }
 
-fn watched(MemberReport { id, name, peer_urls, learner, status }: MemberReport) -> WatchedMember {
+fn watched(MemberReport { id, name, peer_urls, learner, status, .. }: MemberReport) -> WatchedMember {
     let (healthy, version) = status.map(|status| (status.has_leader, status.version)).unwrap_or_default();
     WatchedMember { member: EtcdMember { id, name, peer_urls, learner }, healthy, version }
 }

@@ -52,6 +52,18 @@ pub(super) struct CachedNode {
     pub(crate) status: ApiNode,
     pub(crate) is_control_plane: bool,
     pub(crate) cordon: Option<cordon::Owner>,
+    pub(crate) pressures: BTreeSet<Pressure>,
+}
+
+/// The Node conditions with which a kubelet reports that it evicts Pods to reclaim a resource.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, strum::EnumString, strum::IntoStaticStr)]
+pub(super) enum Pressure {
+    #[strum(serialize = "DiskPressure")]
+    Disk,
+    #[strum(serialize = "MemoryPressure")]
+    Memory,
+    #[strum(serialize = "PIDPressure")]
+    Pid,
 }
 
 /// The names of the Nodes that accept no Pods.
@@ -178,8 +190,11 @@ impl<'a> NodeWatch<'a> {
     }
 }
 
-fn cached(node: &Node) -> (String, CachedNode) {
+pub(super) fn cached(node: &Node) -> (String, CachedNode) {
+    let conditions = node.status.iter().flat_map(|status| status.conditions.iter().flatten());
+    let pressures = conditions.filter(|it| it.status == "True").filter_map(|it| it.type_.parse().ok());
     let cached = CachedNode {
+        pressures: pressures.collect(),
         status: read(node),
         is_control_plane: node.labels().contains_key(CONTROL_PLANE),
         cordon: cordon::is_cordoned(node).then(|| cordon::owner(&node.metadata)),

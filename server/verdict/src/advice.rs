@@ -2,7 +2,7 @@
 //! `docs/reference/conditions.md` for details.
 
 use muster_cluster::claim;
-use muster_cluster::condition::ClusterCondition as Type;
+use muster_cluster::condition::{CRASH_LOOPING, ClusterCondition as Type};
 use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
 
 use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_list};
@@ -81,6 +81,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         }
         (Type::NodesReady, "NodeMissing") => format!("Nodes of {name} were deleted: {nodes}"),
         (Type::NodesReady, _) => format!("Nodes of {name} are not Ready: {nodes}"),
+        (Type::NodeResourcesAvailable, _) => format!("{name} is short of resources{on}, so Pods are evicted"),
         (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
         (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
@@ -103,6 +104,14 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         }
         _ if condition.status() == Status::Unknown => format!("muster cluster describe {name} shows what is unknown"),
         (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.next.clone()).unwrap_or_default(),
+        (Type::EtcdQuorum, _) if condition.message.contains(CRASH_LOOPING) => format!(
+            "fix the error that etcd logs, and do not reset any control plane. If its data is damaged on most of \
+             them: muster cluster restore {name} (docs/clusters/restore-etcd.md)"
+        ),
+        (Type::EtcdMembersReady, _) if condition.message.contains(CRASH_LOOPING) => format!(
+            "fix the error that etcd logs. If this member's data is damaged: {}",
+            control_planes::removal(known, cluster, node)
+        ),
         (Type::EtcdQuorum, _) => {
             "start the control planes that are down, and do not reset any of them. Where one runs: \
                                   crictl ps -a --name etcd, then crictl logs ID"
@@ -147,10 +156,21 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
             let node = claim::word(node);
             format!("kubectl describe node {node}; if its machine is gone for good: kubectl delete node {node}")
         }
+        (Type::NodeResourcesAvailable, reason) => fix_pressure(reason),
         (Type::DnsReady, _) => "kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns".to_owned(),
         (Type::SnapshotRecent, _) => format!("fix the cause, then: muster cluster snapshot take {name}"),
         (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
     }
+}
+
+fn fix_pressure(reason: &str) -> String {
+    let action = match reason {
+        "DiskPressure" => "free disk space; df -h and df -i show the full file system",
+        "MemoryPressure" => "stop or limit what uses the memory; ps aux --sort -rss lists it first",
+        _ => "stop or limit what starts the processes and threads; ps -eo nlwp,comm --sort -nlwp lists it first",
+    };
+    // The default of the kubelet's evictionPressureTransitionPeriod.
+    format!("on the machine: {action}. The kubelet reports the pressure for 5 more minutes")
 }
 
 fn fix_space(reason: &str) -> &'static str {

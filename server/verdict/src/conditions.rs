@@ -128,6 +128,10 @@ impl Subject<'_> {
                 _ => false,
             };
         }
+        // A full disk or a lack of memory may cause other failures on its node, but does not follow from them.
+        if effect == Type::NodeResourcesAvailable {
+            return false;
+        }
         let reason = of_effect.reason.as_str();
         let is_on_same_nodes =
             !of_effect.nodes.is_empty() && of_effect.nodes.iter().all(|it| of_cause.nodes.contains(it));
@@ -160,7 +164,11 @@ impl Subject<'_> {
             // These are more severe than the loss of a machine, or persist after it returns.
             Type::CertificatesValid | Type::EtcdDataIntact | Type::SnapshotRecent => return None,
             _ if matches!(condition.reason.as_str(), "QuorumLost" | "MemberWithoutNode") => return None,
-            Type::EtcdWritable | Type::EtcdSpaceAvailable | Type::NodesReady if !is_unreachable => return None,
+            Type::EtcdWritable | Type::EtcdSpaceAvailable | Type::NodesReady | Type::NodeResourcesAvailable
+                if !is_unreachable =>
+            {
+                return None;
+            }
             Type::DnsReady if !is_unreachable => {
                 let has_ready_node = self.cluster.control_planes_ready + self.cluster.workers_ready > 0;
                 let is_cause = |it: &&mut Problem| {

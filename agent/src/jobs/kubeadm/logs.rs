@@ -117,6 +117,14 @@ fn klog(line: &str) -> Option<(char, &str)> {
     head.get(1..5)?.bytes().all(|digit| digit.is_ascii_digit()).then_some((level, text))
 }
 
+/// Returns the message and the error of a line in JSON format, which etcd always uses (zap), and
+/// Kubernetes components with `--logging-format=json`. A stack trace is most of such a line.
+fn json_message(line: &str) -> Option<String> {
+    let fields: serde_json::Value = serde_json::from_str(line).ok()?;
+    let parts: Vec<&str> = ["msg", "error", "err"].iter().filter_map(|name| fields[name].as_str()).collect();
+    (!parts.is_empty()).then(|| parts.join(": ").replace(char::is_control, " "))
+}
+
 /// The redacted tail of one component's log.
 struct Log {
     name: String,
@@ -136,25 +144,25 @@ impl Log {
 
     /// Returns the most severe error line, or `None` if there is none. The timestamp is removed so
     /// that repeats of an error are identical.
-    fn error_line(&self) -> Option<(Severity, &str)> {
+    fn error_line(&self) -> Option<(Severity, String)> {
         let (level, at) = self.best().filter(|(level, _)| *level > Severity::Other)?;
         let line = self.lines[at].as_str();
         let timed = line.strip_prefix("time=\"").and_then(|rest| rest.split_once("\" "));
         let text = klog(line).map(|(_, text)| text).or(timed.map(|(_, text)| text)).unwrap_or(line);
-        Some((level, text))
+        Some((level, json_message(line).unwrap_or_else(|| text.to_owned())))
     }
 
     /// Returns the most severe error line, truncated and prefixed with the component's name.
     fn reason(&self) -> Option<(Severity, String)> {
-        self.error_line().map(|(level, text)| (level, format!("{}: {}", self.name, shortened(text, REASON_BYTES_MAX))))
+        self.error_line().map(|(level, text)| (level, format!("{}: {}", self.name, shortened(&text, REASON_BYTES_MAX))))
     }
 
     /// Sends the end of the log to `reporter`, and returns its most severe error or else its last
     /// line.
     fn report_error(&self, reporter: &JobReporter) -> Option<String> {
         self.send(reporter);
-        let line = self.error_line().map(|(_, text)| text).or(self.lines.last().map(String::as_str));
-        line.map(|text| shortened(text, REASON_BYTES_MAX))
+        let line = self.error_line().map(|(_, text)| text).or_else(|| self.lines.last().cloned());
+        line.map(|text| shortened(&text, REASON_BYTES_MAX))
     }
 
     /// Sends the last lines of the log to `reporter`. If they do not include the log's most severe
@@ -230,8 +238,8 @@ pub(crate) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
     let lines = runs.iter().skip(runs.len().saturating_sub(2)).flat_map(|(_, tail)| &tail.lines);
     let log = Log::new(name, lines.map(|line| without_cri_prefix(line)), &Scrubber::default());
     let error = log.error_line();
-    let is_fatal = error.is_some_and(|(level, _)| level == Severity::Fatal);
-    Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(text, CRASH_BYTES_MAX)) })
+    let is_fatal = error.as_ref().is_some_and(|(level, _)| *level == Severity::Fatal);
+    Some(Restarts { is_fatal, error: error.map(|(_, text)| shortened(&text, CRASH_BYTES_MAX)) })
 }
 
 /// Returns the paths of the container logs of the static Pod `name` on the Node `node_name`. Each

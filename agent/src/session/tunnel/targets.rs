@@ -5,6 +5,7 @@
 use std::io::Cursor;
 use std::time::Duration;
 
+use muster_cluster::condition::CRASH_LOOPING;
 use muster_proto::join::v1::TunnelTarget;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::either::Either;
@@ -58,8 +59,8 @@ impl Kubeadm {
         // The kubelet restarts a container immediately unless it keeps failing. A missing process
         // is therefore in backoff, even if it logged no error, as after an OOM kill.
         match logs::restarts(host, name).filter(|restarts| restarts.is_fatal || pod.process(host).is_none()) {
-            Some(logs::Restarts { error: Some(line), .. }) => format!("{name} is crash-looping: {line}"),
-            Some(_) => format!("{name} is crash-looping, and logs no error"),
+            Some(logs::Restarts { error: Some(line), .. }) => format!("{name} {CRASH_LOOPING}: {line}"),
+            Some(_) => format!("{name} {CRASH_LOOPING}, and logs no error"),
             None => format!("{name} is not running: {error}"),
         }
     }

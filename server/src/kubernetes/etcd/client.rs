@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use http::Uri;
-use muster_cluster::etcd::EtcdReport;
+use muster_cluster::etcd::{EtcdReport, MemberReport};
 use muster_proto::{
     Connector,
     etcd::{
@@ -85,7 +85,16 @@ impl Client {
         let new = members.iter().filter(|member| status_of(member, &statuses).is_none());
         self.query_statuses(new.filter_map(|member| destination(member, seeds)).collect(), &mut statuses).await;
         self.channels.lock().retain(|open, _| statuses.iter().any(|(queried, _)| queried == open));
-        let reports = members.iter().map(|member| member.clone().into_report(status_of(member, &statuses))).collect();
+        let report = |member: &Member| {
+            let own = destination(member, seeds);
+            let error = statuses.iter().find(|(it, _)| Some(it) == own.as_ref()).and_then(|(_, it)| it.as_ref().err());
+            let outage = error.filter(|it| it.evidence == Evidence::Down).map(|it| it.message.clone());
+            MemberReport {
+                outage: outage.unwrap_or_default(),
+                ..member.clone().into_report(status_of(member, &statuses))
+            }
+        };
+        let reports = members.iter().map(report).collect();
         (self.members, self.quorate) = (members, quorate);
         Ok(EtcdReport { has_quorum: self.quorate.is_some(), members: reports })
     }

@@ -7,6 +7,7 @@ use kube::Client;
 use muster_cluster::{
     claim::word,
     condition::{
+        CRASH_LOOPING,
         ClusterCondition::{ApiServersReady, EndpointReady},
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
@@ -236,9 +237,9 @@ fn combine_probes(probes: &[Probe], pods: &[StaticPod], agents: &AgentReports) -
         let mut fail = |reason, text: String| failed.push((reason, (node.clone(), text)));
         match (readiness, pod) {
             (Ok(Readiness::Ready), _) => {}
-            (Err(LinkError::NotServing(why)), _) if why.contains("is crash-looping") => fail("CrashLoop", why.clone()),
+            (Err(LinkError::NotServing(why)), _) if why.contains(CRASH_LOOPING) => fail("CrashLoop", why.clone()),
             (Err(_), Some(pod)) if pod.is_crash_looping => {
-                fail("CrashLoop", format!("{COMPONENT} on {node} is crash-looping"))
+                fail("CrashLoop", format!("{COMPONENT} on {node} {CRASH_LOOPING}"))
             }
             (Err(LinkError::NotServing(why)), _) => fail("NotRunning", why.clone()),
             (Ok(Readiness::NotReady(checks)), _) => {

@@ -12,7 +12,9 @@ use kube::{Client, ResourceExt as _};
 use muster_cluster::{
     claim::{clip_to, word},
     condition::{
-        ClusterCondition::{self, ControllerManagerReady, DnsReady, NodesReady, SchedulerReady},
+        ClusterCondition::{
+            self, ControllerManagerReady, DnsReady, NodeResourcesAvailable, NodesReady, SchedulerReady,
+        },
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
     drift::Addon,
@@ -28,7 +30,7 @@ use super::{Conditions, caused_by, join_truncated, was_observed};
 use crate::kubernetes::{
     error::LinkError,
     http_calls::{count, endpoint_slices, get, is_ready_endpoint, items, list, or_empty, since_epoch},
-    nodes::Nodes,
+    nodes::{Nodes, Pressure},
     task::Shared,
 };
 
@@ -135,7 +137,7 @@ impl Components {
         let read = async { timeout(TIMEOUT, Box::pin(self.read(shared, client.as_ref()?))).await.ok() };
         let Some((leases, dns)) = read.await else {
             let unknown = Condition::new(Unknown, "APIUnavailable", "the cluster's API is not available");
-            return [ControllerManagerReady, SchedulerReady, NodesReady, DnsReady]
+            return [ControllerManagerReady, SchedulerReady, NodesReady, NodeResourcesAvailable, DnsReady]
                 .map(|kind| (kind, unknown.clone()))
                 .into();
         };
@@ -148,6 +150,7 @@ impl Components {
             let not_watching = || Condition::new(Unknown, "APIUnavailable", "the Node watch is down");
             let mut all = Conditions::from([
                 (NodesReady, cache.current().map_or_else(not_watching, |nodes| nodes_condition(state, cluster, nodes))),
+                (NodeResourcesAvailable, cache.current().map_or_else(not_watching, resources_condition)),
                 (DnsReady, dns.as_ref().map_or_else(unreadable, |slices| self.update_dns_condition(cluster, slices))),
             ]);
             outage.iter().for_each(|error| all.values_mut().for_each(|condition| *condition = unreadable(error)));
@@ -297,6 +300,26 @@ fn nodes_condition(state: &State, cluster: &Cluster, nodes: &Nodes) -> Condition
         }
         (true, true) => Condition::new(True, "Ready", "every Node is Ready"),
     }
+}
+
+/// Computes the `NodeResourcesAvailable` condition. Its reason is the pressure of the first node in
+/// its message.
+fn resources_condition(nodes: &Nodes) -> Condition {
+    let mut found: Vec<(Pressure, &String)> =
+        nodes.iter().flat_map(|(name, node)| node.pressures.iter().map(move |pressure| (*pressure, name))).collect();
+    found.sort();
+    let Some(&(first, _)) = found.first() else {
+        return Condition::new(True, "NoPressure", "no Node reports disk, memory or PID pressure");
+    };
+    let describe = |(pressure, name): (Pressure, &String)| {
+        let resource = match pressure {
+            Pressure::Disk => "disk space or inodes",
+            Pressure::Memory => "memory",
+            Pressure::Pid => "process IDs",
+        };
+        (name.clone(), format!("{} is short of {resource}", word(name)))
+    };
+    caused_by(first.into(), &found.into_iter().map(describe).collect::<Vec<_>>())
 }
 
 fn dns_condition(cluster: &Cluster, known: Option<&Condition>, slices: &[EndpointSlice]) -> Condition {

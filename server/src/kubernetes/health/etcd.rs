@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_cluster::{
     claim::word,
     condition::{
+        CRASH_LOOPING,
         ClusterCondition::{ApiServersReady, EtcdMembersReady, EtcdQuorum, EtcdSpaceAvailable, EtcdWritable},
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
@@ -14,6 +15,7 @@ use muster_cluster::{
 use muster_state::{
     State,
     etcd::{JOIN_QUOTA_TOO_SMALL, quorum},
+    limits,
     record::{Cluster, Condition},
 };
 
@@ -133,7 +135,15 @@ fn quorum_condition(report: &EtcdReport) -> Condition {
         }
         up => format!("{up} of {all} voters respond, but quorum requires {needed}; down: {}", down.join(", ")),
     };
-    Condition::new(False, "QuorumLost", message).on_nodes(down)
+    with_outage(Condition::new(False, "QuorumLost", message).on_nodes(down), report)
+}
+
+/// Appends an agent's explanation of why a voter is down, preferring a crash loop. Only one is
+/// appended, because Muster's text must not follow an agent's.
+fn with_outage(condition: Condition, report: &EtcdReport) -> Condition {
+    let down = report.members.iter().filter(|it| !it.learner && it.status.is_none() && !it.outage.is_empty());
+    let Some(member) = down.min_by_key(|it| !it.outage.contains(CRASH_LOOPING)) else { return condition };
+    Condition { message: limits::clip(&format!("{}; etcd is down {}", condition.message, member.outage)), ..condition }
 }
 
 fn alarms_condition(report: &EtcdReport) -> Condition {
@@ -161,6 +171,7 @@ fn members_condition(report: &EtcdReport, has_node: impl Fn(&MemberReport) -> bo
     let is_isolated =
         |member: &MemberReport| report.has_quorum && member.status.as_ref().is_some_and(|it| !it.has_leader);
     find("MemberDown", "is not responding", &|it| !it.learner && it.status.is_none())
+        .map(|condition| with_outage(condition, report))
         .or_else(|| find("MemberDown", "has no leader", &|it| !it.learner && is_isolated(it)))
         .or_else(|| (!report.has_quorum).then(no_quorum))
         .or_else(|| find("LearnerNotPromoted", "is a learner", &|it| it.learner))

@@ -92,6 +92,8 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("EndpointReady", "EndpointUnreachable", "endpoint of prod is unreachable", "load balancer"),
         ("ControllerManagerReady", "LeaseExpired", "controller manager of prod is not running on w1", "crictl"),
         ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "crictl"),
+        ("NodeResourcesAvailable", "DiskPressure", "short of resources on w1", "df -h"),
+        ("NodeResourcesAvailable", "MemoryPressure", "short of resources on w1", "--sort -rss"),
         ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app=kube-dns"),
         ("SnapshotRecent", "Failing", "no etcd snapshot", "snapshot take prod"),
     ] {
@@ -101,6 +103,29 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         assert_eq!((problem.severity(), problem.condition.as_deref()), (Severity::Broken, Some(kind)));
         assert!(problem.what.contains(what) && problem.next.contains(fix), "{problem:#?}");
         assert_eq!(problem.reason, format!("why; {kind} is False ({reason})"));
+    }
+}
+
+#[test]
+fn etcd_that_crashes_is_not_reported_as_a_machine_to_start() {
+    for (kind, reason, fix) in [
+        ("EtcdQuorum", "QuorumLost", "muster cluster restore prod"),
+        ("EtcdMembersReady", "MemberDown", "node replace w1"),
+    ] {
+        let message = "etcd is crash-looping: walpb: crc mismatch".into();
+        let problem = mk_fleet(3, &[Condition { message, ..failed(kind, reason, &["w1"]) }]).only();
+        assert!(problem.next.contains(fix) && !problem.next.contains("start"), "{problem:#?}");
+    }
+}
+
+#[test]
+fn full_disk_is_not_hidden_behind_the_failures_on_its_node() {
+    let full = failed("NodeResourcesAvailable", "DiskPressure", &["w1"]);
+    for (kind, reason) in
+        [("EtcdQuorum", "QuorumLost"), ("EtcdMembersReady", "MemberDown"), ("APIServersReady", "CrashLoop")]
+    {
+        let problems = mk_fleet(3, &[failed(kind, reason, &["w1"]), full.clone()]).verdict().problems;
+        assert!(problems.iter().any(|it| it.condition.as_deref() == Some("NodeResourcesAvailable")), "{problems:#?}");
     }
 }
 

@@ -92,6 +92,13 @@ async fn connection_error_explains_why_the_tunnel_target_is_down() {
     let quoted = crash.strip_prefix("kube-apiserver is crash-looping: Error: ").expect(&crash);
     assert!(quoted.ends_with("unknown flag: --typo") && !quoted.contains("hunter2") && quoted.len() < 300, "{crash}");
 
+    let trace = "go.etcd.io/etcd/server/v3/etcdmain.startEtcdOrProxyV2\n".repeat(20);
+    let line = serde_json::json!({
+        "level": "fatal", "caller": "x".repeat(100), "msg": "discovery failed", "error": "walpb: crc\nmismatch", "stacktrace": trace,
+    });
+    write(&kubeadm, &log(3), &format!("2026-01-01T00:00:00Z stderr F {line}\n"));
+    assert_eq!(cause().await, "kube-apiserver is crash-looping: discovery failed: walpb: crc mismatch");
+
     let file = std::fs::File::open(root.path().join(&log(3)[1..])).unwrap();
     file.set_modified(std::time::UNIX_EPOCH).unwrap();
     assert!(cause().await.starts_with("kube-apiserver is not running"), "the crash is old");

@@ -1,11 +1,10 @@
-use muster_state::record::ApiNode;
 use serde_json::json;
 
 use super::*;
 use crate::kubernetes::{
     health::tests::{mk_cluster, summary},
     http_calls::parse,
-    nodes::CachedNode,
+    nodes::{CachedNode, cached},
 };
 
 /// Returns a ready mirror Pod on `cp1`.
@@ -16,6 +15,12 @@ pub(in crate::kubernetes::health) fn mk_pod(component: &str, command: &[&str]) -
         "status": { "conditions": [{ "type": "Ready", "status": "True" }] },
     });
     StaticPod::from_object(&parse(pod).unwrap())
+}
+
+fn mk_node(name: &str, conditions: &[(&str, &str)]) -> (String, CachedNode) {
+    let conditions: Vec<_> =
+        conditions.iter().map(|(kind, status)| json!({ "type": kind, "status": status })).collect();
+    cached(&parse(json!({ "metadata": { "name": name }, "status": { "conditions": conditions } })).unwrap())
 }
 
 /// Evaluates the scheduler's Lease at 01:00:00 on this server's clock.
@@ -70,16 +75,31 @@ fn scheduler_that_should_hold_a_lease_is_unhealthy_if_the_lease_is_missing() {
 fn nodes_ready_condition_is_false_if_a_node_is_missing_or_not_ready() {
     let (state, cluster) = mk_cluster();
     let evaluate = |nodes: &[(&str, bool)]| {
-        let node = |&(name, ready): &(&str, bool)| {
-            let status = ApiNode { uid: String::new(), ready, message: String::new(), kubelet_version: String::new() };
-            (name.to_owned(), CachedNode { status, is_control_plane: false, cordon: None })
-        };
+        let node = |&(name, ready): &(&str, bool)| mk_node(name, &[("Ready", if ready { "True" } else { "False" })]);
         summary(&nodes_condition(&state, &cluster, &nodes.iter().map(node).collect()))
     };
     let nodes = [("cp1", true), ("cp2", true), ("cp3", true), ("foreign", false)];
     assert_eq!(evaluate(&nodes[..3]), "True Ready");
     assert_eq!(evaluate(&nodes), "False NodeNotReady foreign");
     assert_eq!(evaluate(&nodes[1..]), "False NodeMissing cp1");
+}
+
+#[test]
+fn every_pressure_that_a_kubelet_reports_is_named() {
+    let mut nodes = Nodes::from([
+        mk_node("calm", &[("Ready", "True"), ("DiskPressure", "False")]),
+        mk_node("off", &[("Ready", "Unknown"), ("DiskPressure", "Unknown")]),
+    ]);
+    assert_eq!(summary(&resources_condition(&nodes)), "True NoPressure");
+    nodes.extend([mk_node("a", &[("PIDPressure", "True")])]);
+    assert_eq!(summary(&resources_condition(&nodes)), "False PIDPressure a");
+    nodes.extend([mk_node("b", &[("MemoryPressure", "True"), ("DiskPressure", "True")])]);
+    let condition = resources_condition(&nodes);
+    assert_eq!((condition.reason.as_str(), condition.nodes.len()), ("DiskPressure", 2));
+    assert_eq!(
+        condition.message,
+        "b is short of disk space or inodes; b is short of memory; a is short of process IDs"
+    );
 }
 
 #[test]

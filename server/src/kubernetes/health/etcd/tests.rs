@@ -53,6 +53,22 @@ fn etcd_conditions_name_the_problem_and_the_affected_member() {
 }
 
 #[test]
+fn error_of_a_member_that_crashes_replaces_the_earlier_report_of_its_outage() {
+    let (state, cluster) = mk_cluster();
+    for (kind, has_quorum) in [(EtcdMembersReady, true), (EtcdQuorum, false)] {
+        let [silent, crashing] =
+            ["", "on cp3. Agent reported: etcd is crash-looping: walpb: crc mismatch"].map(|outage| {
+                let report = mk_report(|it| {
+                    it.has_quorum = has_quorum;
+                    (it.members[2].status, it.members[2].outage) = (None, outage.into());
+                });
+                conditions(&state, &cluster, &report, &BTreeMap::new(), None).remove(&kind).unwrap()
+            });
+        assert!(crashing.message.ends_with("walpb: crc mismatch") && !crashing.is_equivalent(&silent), "{crashing:?}");
+    }
+}
+
+#[test]
 fn database_is_compared_with_the_quota_that_a_new_control_plane_would_get() {
     let space = |db_bytes: u64, change: fn(&mut muster_cluster::configuration::Settings)| {
         let report = mk_report(|it| (status(it, 0).db_bytes, status(it, 0).quota_bytes) = (db_bytes, 8 << 30));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::condition::{ClusterCondition, ConditionStatus};
+use muster_cluster::condition::{CRASH_LOOPING, ClusterCondition, ConditionStatus};
 use serde::{Deserialize, Serialize};
 
 use crate::limits;
@@ -54,9 +54,10 @@ impl Condition {
         Self { nodes: names.map(|name| limits::clip_to(name.as_ref(), limits::CLAIM_MAX)).collect(), ..self }
     }
 
-    /// Checks whether `other` has the same status, reason and nodes. Messages are not compared,
-    /// because they may differ between observations.
+    /// Checks whether `other` has the same status, reason and nodes. Messages may differ between
+    /// observations, and count only if just one of them reports a crash loop, which has the cause.
     pub fn is_equivalent(&self, other: &Self) -> bool {
         (self.status, &self.reason, &self.nodes) == (other.status, &other.reason, &other.nodes)
+            && self.message.contains(CRASH_LOOPING) == other.message.contains(CRASH_LOOPING)
     }
 }
