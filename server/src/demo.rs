@@ -257,7 +257,7 @@ async fn run_scenario(
         let before = nodes(slow_session, cluster).await?;
         let struck = fault::inject(fault, session, servers, machines, &progress).await?;
         machines.supervise(progress.until(progress::are_all_ready)).await?;
-        report.check_nothing_lost(&before, &nodes(slow_session, cluster).await?)?;
+        report.check_nothing_lost(fault, &before, &nodes(slow_session, cluster).await?)?;
         over = format!("{over}, {struck}, and nothing was lost");
     } else {
         machines.supervise(progress.until(progress::are_all_ready)).await?;

@@ -11,11 +11,11 @@ declare -A PIDS
 . "$(dirname "$0")/../common.sh"
 end() {
   local status=$?
-  [ $status = 0 ] || echo "FAILED in line $1 ($status)"
+  [ $status = 0 ] || echo "FAILED with $status at: $1"
   for pid in "${PIDS[@]}"; do kill -KILL "$pid" 2>/dev/null || true; done
   wait
 }
-trap 'end $LINENO' EXIT
+trap 'end "$BASH_COMMAND"' EXIT
 run() { # MACHINE LINE
   local enter=(nsenter --all --target "${PIDS[$1]:-1}")
   [ "$1 $FIRST" != "first here" ] || enter=()
@@ -155,7 +155,8 @@ for server in "${servers[@]:leader}" "${servers[@]:0:leader}"; do # the leader i
   retry 600 all_three_vote
 done
 run first 'touch /srv/stop'
-wait $users; wait $machines
+wait $users
+wait $machines || { on first 'tail -n 30 /srv/simulated'; die "the simulated machines have failed"; }
 on first 'set -o pipefail; grep -hE "^[0-9]+ of|Nothing was lost" /srv/simulated | sort | uniq -c'
 on first 'muster server list'
 run first 'muster token list' >"$WORK/tokens"

@@ -7,6 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
+use muster_cli::args::Fault;
 use muster_proto::admin::v1::Node;
 
 use super::servers::Usage;
@@ -32,8 +33,12 @@ impl Report {
     /// from `before` the fault with those from `now`.
     ///
     /// # Errors
-    /// Fails if a node is missing, has a different phase history, or had to restart its join.
-    pub(super) fn check_nothing_lost(&mut self, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
+    /// Fails if a node is missing, has a different phase history, or had to restart its join without
+    /// having been interrupted.
+    pub(super) fn check_nothing_lost(&mut self, fault: Fault, before: &[Node], now: &[Node]) -> anyhow::Result<()> {
+        // An agent cannot tell how far an interrupted kubeadm call got in every step, and then resets its machine.
+        let attempts_max = if fault == Fault::MachinesRestart { 2 } else { 1 };
+        let mut repeated = 0;
         let now: BTreeMap<&str, &Node> = now.iter().map(|node| (node.id.as_str(), node)).collect();
         for old in before {
             let node =
@@ -46,13 +51,15 @@ impl Report {
                 "the phase history of {} changed in the fault test",
                 old.name
             );
-            ensure!(node.attempt <= 1, "node {} had to restart its join", old.name);
+            ensure!(node.attempt <= attempts_max, "node {} had to restart its join", old.name);
+            repeated += usize::from(node.attempt > 1);
         }
-        self.nothing_lost = Some(format!(
-            "Nothing was lost: all {} machines enrolled before the fault kept their progress and are on their \
-             first attempt.",
-            before.len()
-        ));
+        let how = match repeated {
+            0 => "kept their progress and are on their first attempt".to_owned(),
+            _ => format!("have joined; {repeated} of them repeated an interrupted join"),
+        };
+        self.nothing_lost =
+            Some(format!("Nothing was lost: all {} machines enrolled before the fault {how}.", before.len()));
         Ok(())
     }
 
@@ -127,4 +134,20 @@ fn took_ms(node: &Node) -> u64 {
 #[expect(clippy::cast_precision_loss, reason = "only for display")]
 fn seconds(ms: u64) -> f64 {
     ms as f64 / 1000.0
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_restart_of_its_machine_lets_a_node_repeat_its_join_once() {
+        let summary = |fault, attempt| {
+            let (mut report, now) = (Report::begin(None), Node { attempt, ..Node::default() });
+            report.check_nothing_lost(fault, &[Node::default()], &[now]).ok().and(report.nothing_lost)
+        };
+        assert!(summary(Fault::LeaderKilled, 1).unwrap().ends_with("on their first attempt."));
+        assert!(summary(Fault::MachinesRestart, 2).unwrap().ends_with("1 of them repeated an interrupted join."));
+        assert_eq!([summary(Fault::LeaderKilled, 2), summary(Fault::MachinesRestart, 3)], [None, None]);
+    }
 }
