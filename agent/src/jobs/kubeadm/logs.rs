@@ -188,8 +188,10 @@ fn shortened(text: &str, bytes_max: usize) -> String {
 /// Reads a service's log since `since_ms` from the journal, falling back to its log file.
 async fn service_log(host: &dyn Host, unit: &str, since_ms: u64, scrubber: &Scrubber) -> Log {
     let since = format!("--since=@{}", since_ms / 1000);
-    let arguments = ["-u", unit, "-n", JOURNAL_LINES, &since, "-o", "cat", "--no-pager", "--quiet"];
+    // With --since, systemd 252 counts lines from the oldest entry unless it reads in reverse.
+    let arguments = ["-u", unit, "-n", JOURNAL_LINES, &since, "--reverse", "-o", "cat", "--no-pager", "--quiet"];
     let mut lines = output(host, "journalctl", &arguments).await;
+    lines.reverse();
     for file in [format!("/var/log/{unit}.log"), format!("/var/log/{unit}/{unit}.log")] {
         if lines.is_empty() {
             lines = fresh(host, &file, since_ms).map(|tail| tail.lines).unwrap_or_default();

@@ -189,7 +189,10 @@ async fn failure_message_includes_last_kubelet_error() {
     let early =
         "E1223 10:00:09.000001 1 run.go:72] \"command failed\" err=\"open /var/lib/kubelet/config.yaml: no such file\"";
     let rest = "I1223 10:00:10.000001 2 server.go:1] starting\n".repeat(40);
-    host.stub("journalctl -u kubelet", 0, &format!("E1223 10:00:00.000001 4242 run.go:72] {error}\n{early}\n{rest}"));
+    let repaired = "E1223 09:00:00.000001 1 run.go:72] \"command failed\" err=\"running with swap on\"";
+    // The newest entry comes first.
+    let journal = format!("{rest}{early}\nE1223 10:00:00.000001 4242 run.go:72] {error}\n{repaired}");
+    host.stub("journalctl -u kubelet", 0, &journal);
     let (failure, lines) = fail(&host).await;
     assert!(
         failure.message.contains(&format!("kubelet to start; log of kubelet: {error}. Fix: boot with")),
