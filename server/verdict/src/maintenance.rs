@@ -72,7 +72,11 @@ pub(crate) fn cancelled_among_control_planes(cluster: &Cluster) -> Option<String
     let version =
         &upgrade.stages.iter().rfind(|stage| stage.name == "control-planes" && stage.generation == 0)?.version;
     let runs = cluster.spec.as_ref().and_then(|spec| spec.kubernetes.as_ref()).map_or("", |it| it.version.as_str());
-    (VersionNumbers::of(runs) < VersionNumbers::of(version)).then(|| version.clone())
+    let is_older = |it: &str| VersionNumbers::of(it) < VersionNumbers::of(version);
+    // A restore may have returned all of them to the old version. One that does not answer has no version.
+    let servers = &cluster.api_server_versions;
+    let are_all_old = !servers.is_empty() && servers.values().all(|it| !it.is_empty() && is_older(it));
+    (is_older(runs) && !are_all_old).then(|| version.clone())
 }
 
 /// Returns whether Muster asked the machine to reboot and the reboot has not timed out yet.

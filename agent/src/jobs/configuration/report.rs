@@ -5,6 +5,7 @@ use std::time::Duration;
 use muster_cluster::configuration::difference::Difference;
 use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration, encryption};
 use muster_cluster::facts::LIST_MAX;
+use muster_cluster::release::VersionNumbers;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -18,6 +19,7 @@ use crate::clients::api::{self, Request};
 use crate::host::change_hash;
 use crate::host::content::read_text;
 use crate::host::static_pods::API;
+use crate::jobs::kubeadm::change_detection::api_server_version;
 use crate::jobs::kubeadm::{Kubeadm, Scrubber};
 use crate::preflight::Preflight;
 use crate::report::JobResult;
@@ -29,6 +31,17 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// configuration after an interrupted update. It matches no real digest, so the server updates the
 /// node again.
 const UNFINISHED: &str = "unfinished";
+
+/// Fails if kubeadm is of another minor version than the node's API server, as after a restore in the
+/// middle of an upgrade. The manifests that it renders would then differ without any local change.
+fn check_minor(kubeadm: &str, api_server: &str) -> Result<(), String> {
+    match [kubeadm, api_server].map(VersionNumbers::of) {
+        [Some(own), Some(running)] if own.minor != running.minor => Err(format!(
+            "kubeadm {kubeadm} cannot render the manifests of Kubernetes {api_server}: install kubeadm {api_server}"
+        )),
+        _ => Ok(()),
+    }
+}
 
 impl Kubeadm {
     /// Adds this node's applied configuration (its generation number and digests) and its drift to
@@ -47,17 +60,18 @@ impl Kubeadm {
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();
         report.encryption_keys = fingerprints(host);
         if let Ok(_files) = self.drift.files.try_lock() {
-            self.drift.record(Box::pin(self.detect_drift()).await);
+            self.drift.record(Box::pin(self.detect_drift(&report.kubeadm_version)).await);
         }
         let state = self.drift.state();
         (report.drift, report.drift_error) = (state.drift.clone(), state.error.clone());
     }
 
-    async fn detect_drift(&self) -> Result<Vec<Difference>, String> {
+    async fn detect_drift(&self, kubeadm_version: &str) -> Result<Vec<Difference>, String> {
         let host = self.host.as_ref();
         let node = applied(host).ok_or_else(|| format!("{APPLIED_PATH} is missing or invalid"))?;
         let mut baseline = Baseline::load(host);
         if !baseline.is_current(host) {
+            check_minor(kubeadm_version, &api_server_version(host))?;
             self.render_baseline(&mut baseline, &node).await?;
         }
         let drift = Scope::of_node(true).iter().flat_map(|scope| baseline.drift(host, *scope, &node));

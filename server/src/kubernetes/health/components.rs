@@ -225,7 +225,9 @@ impl Components {
             known => {
                 let renewed = spec.renew_time.and_then(|at| since_epoch(at.0));
                 let is_recent = renewed.is_some_and(|at| at.abs_diff(Duration::from_millis(now_ms)) < duration);
-                Renewal { time, first_seen: Instant::now(), was_fresh: is_recent || known.is_some() }
+                // After a restore, the time goes back to that in the snapshot.
+                let has_advanced = known.is_some_and(|known| known.time < time);
+                Renewal { time, first_seen: Instant::now(), was_fresh: is_recent || has_advanced }
             }
         };
         let condition = if renewal.first_seen.elapsed() >= duration {

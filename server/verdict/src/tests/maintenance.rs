@@ -25,13 +25,14 @@ fn upgrade_needs_attention_when_it_has_stopped_or_has_stalled_for_30_minutes() {
 
 #[test]
 fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
-    let needs = |stage: &str, runs: &str| {
+    let needs = |stage: &str, runs: &str, second: &str| {
         let stages = vec![Stage { version: "v1.37.0".into(), name: stage.into(), ..Stage::default() }];
         let rollout = Some(Rollout { stages, cancelled: true, ended: ago(1), ..Default::default() });
         let maintenance = Some(ClusterMaintenance { rollout, ..Default::default() });
         let mut spec = muster_cluster::ClusterSpec::default();
         spec.kubernetes.version = runs.into();
-        let cluster = Cluster { id: "prod".into(), maintenance, spec: Some((&spec).into()), ..Cluster::default() };
+        let mut cluster = Cluster { id: "prod".into(), maintenance, spec: Some((&spec).into()), ..Cluster::default() };
+        cluster.api_server_versions = [("cp1".into(), runs.into()), ("cp2".into(), second.into())].into();
         crate::evaluate(&FleetView {
             clusters: vec![&cluster],
             status: Some(&mk_status()),
@@ -41,8 +42,9 @@ fn upgrade_that_was_cancelled_after_being_partly_applied_needs_attention() {
         .sentence
         .contains("was cancelled before all control planes had v1.37.0")
     };
-    assert!(needs("control-planes", "v1.36.2"));
-    assert!(!needs("control-planes", "v1.37.0") && !needs("prepare", "v1.36.2"));
+    assert!(needs("control-planes", "v1.36.2", "v1.37.0") && needs("control-planes", "v1.36.2", ""));
+    assert!(!needs("control-planes", "v1.37.0", "v1.37.0") && !needs("prepare", "v1.36.2", ""));
+    assert!(!needs("control-planes", "v1.36.2", "v1.36.2"), "a restore has undone it");
 }
 
 #[test]

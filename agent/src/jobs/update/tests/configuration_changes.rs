@@ -374,3 +374,14 @@ async fn configuration_cleanup_deletes_managed_files_and_backups_but_keeps_user_
     assert!(!host.exists(POLICY) && host.exists("/etc/kubernetes/files/own.yaml"));
     assert!(!host.world().files.keys().any(|path| path.starts_with("/etc/kubernetes/muster/")));
 }
+
+#[tokio::test(start_paused = true)]
+async fn drift_is_unknown_until_the_kubeadm_of_the_running_version_can_render_the_baseline() {
+    let (host, _) = mk_adopted();
+    host.world().write("/usr/bin/kubeadm", NEW);
+    let seen = report(&host).await;
+    assert!(seen.drift.is_empty() && seen.drift_error.ends_with(&format!("install kubeadm {OLD}")), "{seen:?}");
+    host.world().write("/usr/bin/kubeadm", OLD);
+    let seen = report(&host).await;
+    assert_eq!((seen.drift.len(), seen.drift_error.as_str()), (0, ""));
+}

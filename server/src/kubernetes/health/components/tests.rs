@@ -43,6 +43,7 @@ fn lease_check_tolerates_cluster_clock_skew() {
         components.renewals.values_mut().for_each(|renewal| renewal.first_seen -= Duration::from_secs(20));
         assert_eq!(scheduler(&mut components, &cluster, Some(first)), "False LeaseExpired");
         assert_eq!(scheduler(&mut components, &cluster, Some(second)), "True LeaseRenewed");
+        assert_eq!(scheduler(&mut components, &cluster, Some("00:05:00")), "Unknown NotObserved", "it was restored");
     }
 }
 
