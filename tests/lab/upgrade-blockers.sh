@@ -6,10 +6,11 @@
 #   unknown-minor  A minor version that Muster does not know needs --allow-unknown-version.
 #   no-space       etcd has raised the NOSPACE alarm. The plan and the status name it, and a snapshot still works.
 #   local-changes  OIDC, audit and encryption flags and kubelet settings were added by hand. The printed lines keep them.
+#   addons         CoreDNS and kube-proxy were changed by hand. The plan names the fields, and a patch keeps those of CoreDNS.
 #   webhook        An admission webhook rejects all Pods. The control plane is not touched.
-#   upgrade        The upgrade succeeds, and keeps the settings of `local-changes`.
+#   upgrade        The upgrade succeeds, and keeps the settings of `local-changes` and `addons`.
 set -euo pipefail
-SECTIONS=(feature-gate download unknown-minor no-space local-changes webhook upgrade) FROM=1.33.4 TO=1.34.3
+SECTIONS=(feature-gate download unknown-minor no-space local-changes addons webhook upgrade) FROM=1.33.4 TO=1.34.3
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 K8S_LAB=$(dirname "$0")/../../target/lab/$FROM
@@ -108,6 +109,24 @@ test_local-changes() {
   check_plan_passes
 }
 
+test_addons() {
+  local memory='{"spec": {"template": {"spec": {"containers": [{"name": "coredns", "resources": {"limits": {"memory": "1Gi"}}}]}}}}'
+  kubectl -n kube-system scale deployment coredns --replicas 3
+  kubectl -n kube-system rollout restart daemonset kube-proxy
+  kubectl -n kube-system rollout status daemonset kube-proxy --timeout 3m
+  check_plan_passes
+  check "scaling and restarts are not reported" "$(grep -c discards "$WORK/output")" 0
+  kubectl -n kube-system patch deployment coredns --patch "$memory"
+  kubectl -n kube-system patch daemonset kube-proxy --patch '{"spec": {"revisionHistoryLimit": 3}}'
+  kubectl -n kube-system rollout status deployment coredns --timeout 3m
+  check_plan_passes
+  check_output 'containers\[coredns\]\.resources' corednsdeployment 'spec\.revisionHistoryLimit'
+  echo "$memory" >"$WORK/coredns.json"
+  edit_spec 'file("/etc/kubernetes/patches/corednsdeployment.json"; "coredns.json")
+    | .kubeadm.init.patches.directory = "/etc/kubernetes/patches"'
+  roll_out
+}
+
 test_webhook() {
   local before
   before=$(api_server)
@@ -149,6 +168,12 @@ test_upgrade() {
     check_local_changes
     check "the old manifest has the old flags" "$(has_previous_file n1 "kube-apiserver:v$FROM" oidc-issuer-url)" yes
     check "the worker's old configuration is kept" "$(has_previous_file n2 'maxPods: 250')" yes
+  fi
+  if is_selected addons; then
+    check "CoreDNS keeps its replicas and its patch" \
+      "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={.spec.replicas} {..limits.memory}')" "3 1Gi"
+    check "kube-proxy has lost its change, as the plan said" \
+      "$(kubectl -n kube-system get daemonset kube-proxy -o 'jsonpath={.spec.revisionHistoryLimit}')" 10
   fi
   check_no_drift
 }

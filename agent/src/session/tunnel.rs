@@ -3,6 +3,7 @@
 //! connection to that service over the call.
 
 mod targets;
+mod unit_log;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,6 +36,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of connection attempts to reach one specific server behind a load balancer or
 /// shared DNS name, before backing off.
 const DIALS_MAX: usize = 8;
+const LOG_BUFFER_BYTES: usize = 16 * 1024;
 
 /// The tunnels through which servers reach services on this machine. Dropping this value closes
 /// them all.
@@ -159,6 +161,12 @@ impl Offer {
 }
 
 async fn serve(kubeadm: Kubeadm, no_etcd_tunnel: bool, tunnel: Tunnel, target: TunnelTarget) {
+    if target == TunnelTarget::UnitLog {
+        let (near, far) = tokio::io::duplex(LOG_BUFFER_BYTES);
+        // An error means that the server has gone.
+        let _ = tokio::join!(tunnel.answer(Ok(near)), Box::pin(unit_log::serve(kubeadm.host.as_ref(), far)));
+        return;
+    }
     let connection = if no_etcd_tunnel && target == TunnelTarget::Etcd {
         Err("the etcd tunnel is disabled on this machine (--no-etcd-tunnel)".to_owned())
     } else {

@@ -55,6 +55,7 @@ pub mod requirements;
 pub mod restore;
 pub mod schema;
 pub mod selector;
+pub mod unit_log;
 pub mod virtual_ip;
 
 use std::{collections::BTreeMap, net::IpAddr};

@@ -4368,6 +4368,21 @@ pub struct FollowLogsRequest {
     pub no_follow: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadUnitLogRequest {
+    #[prost(string, tag = "1")]
+    pub node: ::prost::alloc::string::String,
+    /// One of kubelet, containerd, kernel, etcd, kube-apiserver, kube-controller-manager and
+    /// kube-scheduler. It is returned as LogLine.step.
+    #[prost(string, tag = "2")]
+    pub unit: ::prost::alloc::string::String,
+    /// Leave out older lines, by the machine's clock.
+    #[prost(message, optional, tag = "3")]
+    pub since: ::core::option::Option<crate::Timestamp>,
+    /// Keep sending new lines, for at most an hour.
+    #[prost(bool, tag = "4")]
+    pub follow: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogLine {
     #[prost(message, optional, tag = "1")]
     pub at: ::core::option::Option<crate::Timestamp>,
@@ -4789,6 +4804,32 @@ pub mod node_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.NodeService", "FollowLogs"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Reads the newest lines of a log on a machine, at most 1,000, through its agent. Each call adds an
+        /// audit record. Fails with FAILED_PRECONDITION if the agent does not deliver the log.
+        pub async fn read_unit_log(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadUnitLogRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::LogLine>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.NodeService/ReadUnitLog",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.NodeService", "ReadUnitLog"));
+            self.inner.server_streaming(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -4888,6 +4929,21 @@ pub mod node_service_server {
             &self,
             request: tonic::Request<super::FollowLogsRequest>,
         ) -> std::result::Result<tonic::Response<Self::FollowLogsStream>, tonic::Status>;
+        /// Server streaming response type for the ReadUnitLog method.
+        type ReadUnitLogStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::LogLine, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Reads the newest lines of a log on a machine, at most 1,000, through its agent. Each call adds an
+        /// audit record. Fails with FAILED_PRECONDITION if the agent does not deliver the log.
+        async fn read_unit_log(
+            &self,
+            request: tonic::Request<super::ReadUnitLogRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::ReadUnitLogStream>,
+            tonic::Status,
+        >;
     }
     /// Machines: their approval, removal, maintenance and logs.
     #[derive(Debug)]
@@ -5571,6 +5627,52 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = FollowLogsSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.NodeService/ReadUnitLog" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadUnitLogSvc<T: NodeService>(pub Arc<T>);
+                    impl<
+                        T: NodeService,
+                    > tonic::server::ServerStreamingService<super::ReadUnitLogRequest>
+                    for ReadUnitLogSvc<T> {
+                        type Response = super::LogLine;
+                        type ResponseStream = T::ReadUnitLogStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadUnitLogRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NodeService>::read_unit_log(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadUnitLogSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -193,7 +193,8 @@ pub struct Instruction {
     /// without a TPM then creates one and proves it in a renewal.
     #[prost(bool, tag = "38")]
     pub wants_firmware_key: bool,
-    /// Whether the agent should keep one idle Tunnel call open. Set for joined control plane nodes.
+    /// Whether the agent should keep one idle Tunnel call open. Set for joined control plane nodes,
+    /// and for a node whose logs were requested since its agent connected.
     #[prost(bool, tag = "39")]
     pub wants_tunnel: bool,
     /// The virtual IPs that this node must run keepalived for.
@@ -485,6 +486,8 @@ pub enum TunnelTarget {
     /// Opens no connection. The agent queries etcd itself and sends an `EtcdReport`
     /// (proto/cluster/src/etcd.rs) as JSON. Used if Muster does not hold the etcd CA key.
     EtcdReport = 4,
+    /// Opens no connection. The agent answers one query for a log (proto/cluster/src/unit_log.rs).
+    UnitLog = 5,
 }
 impl TunnelTarget {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -498,6 +501,7 @@ impl TunnelTarget {
             Self::Etcd => "TUNNEL_TARGET_ETCD",
             Self::Endpoint => "TUNNEL_TARGET_ENDPOINT",
             Self::EtcdReport => "TUNNEL_TARGET_ETCD_REPORT",
+            Self::UnitLog => "TUNNEL_TARGET_UNIT_LOG",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -508,6 +512,7 @@ impl TunnelTarget {
             "TUNNEL_TARGET_ETCD" => Some(Self::Etcd),
             "TUNNEL_TARGET_ENDPOINT" => Some(Self::Endpoint),
             "TUNNEL_TARGET_ETCD_REPORT" => Some(Self::EtcdReport),
+            "TUNNEL_TARGET_UNIT_LOG" => Some(Self::UnitLog),
             _ => None,
         }
     }
@@ -798,10 +803,10 @@ pub mod join_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Offers the server one connection to a service of this control plane. The call is idle until
+        /// Offers the server one connection to a service of this machine. The call is idle until
         /// the server sends `open`; the agent then offers the next one. Each call has its own TCP
         /// connection, so that a large response delays neither Attach nor other tunnels. Only joined,
-        /// unlocked control planes may call it.
+        /// unlocked control planes may call it, and other unlocked nodes after ReadUnitLog.
         pub async fn tunnel(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::TunnelFrame>,
@@ -913,10 +918,10 @@ pub mod join_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Offers the server one connection to a service of this control plane. The call is idle until
+        /// Offers the server one connection to a service of this machine. The call is idle until
         /// the server sends `open`; the agent then offers the next one. Each call has its own TCP
         /// connection, so that a large response delays neither Attach nor other tunnels. Only joined,
-        /// unlocked control planes may call it.
+        /// unlocked control planes may call it, and other unlocked nodes after ReadUnitLog.
         async fn tunnel(
             &self,
             request: tonic::Request<tonic::Streaming<super::TunnelFrame>>,

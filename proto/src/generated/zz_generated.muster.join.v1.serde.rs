@@ -4367,6 +4367,7 @@ impl serde::Serialize for TunnelTarget {
             Self::Etcd => "TUNNEL_TARGET_ETCD",
             Self::Endpoint => "TUNNEL_TARGET_ENDPOINT",
             Self::EtcdReport => "TUNNEL_TARGET_ETCD_REPORT",
+            Self::UnitLog => "TUNNEL_TARGET_UNIT_LOG",
         };
         serializer.serialize_str(variant)
     }
@@ -4383,6 +4384,7 @@ impl<'de> serde::Deserialize<'de> for TunnelTarget {
             "TUNNEL_TARGET_ETCD",
             "TUNNEL_TARGET_ENDPOINT",
             "TUNNEL_TARGET_ETCD_REPORT",
+            "TUNNEL_TARGET_UNIT_LOG",
         ];
 
         struct GeneratedVisitor;
@@ -4428,6 +4430,7 @@ impl<'de> serde::Deserialize<'de> for TunnelTarget {
                     "TUNNEL_TARGET_ETCD" => Ok(TunnelTarget::Etcd),
                     "TUNNEL_TARGET_ENDPOINT" => Ok(TunnelTarget::Endpoint),
                     "TUNNEL_TARGET_ETCD_REPORT" => Ok(TunnelTarget::EtcdReport),
+                    "TUNNEL_TARGET_UNIT_LOG" => Ok(TunnelTarget::UnitLog),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }

@@ -196,7 +196,7 @@ pub enum Command {
     Wait(WaitArgs),
     /// List or watch events
     Events(EventsArgs),
-    /// Print a node's kubeadm output
+    /// Print a node's kubeadm output, or the log of its kubelet, runtime, kernel or static Pods
     Logs(LogsArgs),
     /// List, approve, drain, remove and manage nodes
     #[command(subcommand)]

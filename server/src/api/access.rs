@@ -53,7 +53,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
     (NODES, Viewer, Own, "ListNodes FollowLogs"),
     (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
-    (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk"),
+    (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk ReadUnitLog"),
     (TOKENS, Viewer, Own, "ListTokens"),
     (TOKENS, Admin, Own, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
     (TOKENS, Admin, Fleet, "CreateServerToken"),
@@ -157,7 +157,7 @@ mod tests {
     fn rpcs_that_release_secrets_or_remove_nodes_require_the_admin_role() {
         assert_eq!((role("ListNodes"), role("ApproveNode")), (Viewer, Approver));
         let calls = "CreateToken GenerateToken CreateJoinCommand TakeBackup RemoveNodes ForgetNode AddUser ReleaseLock";
-        calls.split(' ').chain(["WipeDisk"]).for_each(|call| assert_eq!(role(call), Admin, "{call}"));
+        calls.split(' ').chain(["WipeDisk", "ReadUnitLog"]).for_each(|call| assert_eq!(role(call), Admin, "{call}"));
     }
 
     #[test]

@@ -145,6 +145,7 @@ muster_proto::impl_service!(
     /// Machines and their maintenance.
     impl NodeService for Admin {
         type FollowLogsStream = ResponseStream<LogLine>;
+        type ReadUnitLogStream = ResponseStream<LogLine>;
 
         async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
             nodes::api::list(&self.server, confine(&self.server, request)?)
@@ -195,6 +196,10 @@ muster_proto::impl_service!(
 
         async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<ResponseStream<LogLine>> {
             logs::follow(&self.server, confine(&self.server, request)?)
+        }
+
+        async fn read_unit_log(&self, request: Request<ReadUnitLogRequest>) -> RpcResult<ResponseStream<LogLine>> {
+            nodes::api::unit_log::read(&self.server, confine(&self.server, request)?).await
         }
 
         async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {

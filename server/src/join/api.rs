@@ -78,7 +78,7 @@ muster_proto::impl_service!(
             let (caller, server) = (self.caller(&request)?, Arc::clone(&self.server));
             let (id, mut watch) = (caller.id.clone(), server.store.watch_node(&caller.id));
             let is_allowed = move |state: &State| {
-                state.nodes.get(&caller.id).is_some_and(|it| it.may_tunnel() && it.owns_key(&caller.key))
+                state.nodes.get(&caller.id).is_some_and(|it| it.wants_tunnel() && it.owns_key(&caller.key))
             };
             if !server.store.read(&is_allowed) {
                 return Err(Status::failed_precondition(

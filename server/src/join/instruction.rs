@@ -110,7 +110,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
         complete,
         jobs: node.steps.iter().chain(node.open_jobs()).map(to_instruction_job).collect(),
         wants_firmware_key: state.wants_firmware_key(node),
-        wants_tunnel: node.may_tunnel(),
+        wants_tunnel: node.wants_tunnel(),
         virtual_ips: cluster.map(|cluster| state.virtual_ip_instances(cluster, node)).unwrap_or_default(),
         removed_servers: state.removed_servers().collect(),
         requirements: checks

@@ -234,7 +234,7 @@ impl Dialer {
 }
 
 /// Opens a tunnel through the agent of `node`. It closes when the returned stream is dropped.
-pub(super) async fn open_tunnel(
+pub(crate) async fn open_tunnel(
     server: &Server,
     node: &NodeId,
     node_name: &str,

@@ -1,6 +1,7 @@
 //! Drains Nodes and inspects the cluster as maintenance requires, and records the results. A
 //! failure is recorded and does not close the leader's connection to the cluster.
 
+mod addon_changes;
 mod blocking_pods;
 pub(crate) mod drain;
 pub(crate) mod encryption;

@@ -3,6 +3,7 @@
 pub(crate) mod approval;
 pub(crate) mod logs;
 pub(crate) mod removal;
+pub(crate) mod unit_log;
 
 use muster_proto::admin::v1::{
     ListNodesRequest, Node, NodeList, NodeRequest, RemovePendingNodesRequest, RemovePendingNodesResponse,

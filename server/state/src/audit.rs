@@ -69,6 +69,7 @@ impl Action {
                     None => approved,
                 }
             }
+            Command::ReadUnitLog(it) => msg::log_of_node(&<&str>::from(it.unit), &node(&it.node)),
             Command::DenyNode(it) => node(&it.node),
             Command::RetryNode(it) if !it.automatic => node(&it.node),
             Command::RemoveNode(it) => node(&it.node),

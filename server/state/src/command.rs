@@ -260,6 +260,7 @@ commands! {
     RecordLostEntries: Spares -> (),
     AddArtifact: Adds -> (),
     DeleteArtifact: Spares -> (),
+    ReadUnitLog: Changes -> (),
     RecordArtifactCopies: Spares -> (),
     ObserveEtcdData: Spares -> (),
     AcceptEtcdData: Spares -> (),
@@ -355,6 +356,7 @@ pub use crate::maintenance::commands::start_rollout::StartRollout;
 pub use crate::maintenance::probe::RecordProbe;
 pub use crate::nodes::commands::LockNode;
 pub use crate::nodes::commands::ObserveNodes;
+pub use crate::nodes::commands::ReadUnitLog;
 pub use crate::nodes::commands::RecordDisconnection;
 pub use crate::nodes::commands::RecordLabels;
 pub use crate::nodes::commands::RemoveNode;

@@ -391,6 +391,13 @@ fn rejoining() -> World {
 }
 
 #[test]
+fn evictions_after_a_restore_wait_until_the_leases_are_renewed() {
+    let world = rejoining();
+    let wait = world.state.lease_wait(cluster(&world)).to_string();
+    assert!(wait.contains("kube-controller-manager") && wait.contains("kube-scheduler"), "{wait}");
+}
+
+#[test]
 fn restore_waits_for_a_ready_control_plane_and_reports_one_that_stays_unready() {
     let mut world = rejoining();
     end_job(&mut world, 7, JobKind::RestartKubelet, driver::done(None));

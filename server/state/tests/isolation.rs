@@ -136,6 +136,7 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         LockNode { node: node(), reason: reason() }.into(),
         UnlockNode { node: node() }.into(),
         AdoptNode { node: node() }.into(),
+        muster_state::command::ReadUnitLog { node: node(), unit: muster_cluster::unit_log::Unit::Kubelet }.into(),
         WipeDisk { node: node(), disk: None, facts_revision: 1 }.into(),
         inspect(node()).into(),
         CancelJob { job: JobId::numbered(world.state.last_job), by_administrator: true }.into(),

@@ -38,7 +38,9 @@ impl Kubeadm {
                 };
                 return Ok(Either::Right(tokio::io::join(Cursor::new(report), tokio::io::sink())));
             }
-            TunnelTarget::Unspecified => return Err("this agent does not know the tunnel's target".to_owned()),
+            TunnelTarget::Unspecified | TunnelTarget::UnitLog => {
+                return Err("this agent does not know the tunnel's target".to_owned());
+            }
         };
         match (muster_dial::tcp(&address, CONNECT_TIMEOUT).await, pod) {
             (Ok(stream), _) => Ok(Either::Left(stream)),

@@ -118,6 +118,19 @@ pub struct Inspection {
     pub control_planes: Vec<String>,
     /// The names of the Nodes that are not Ready.
     pub not_ready: Vec<String>,
+    /// The add-ons of kubeadm that have been changed by something else.
+    pub addon_changes: Vec<AddonChange>,
+}
+
+/// The changes to the DaemonSet of kube-proxy or the Deployment of CoreDNS.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AddonChange {
+    /// The add-on.
+    pub addon: crate::drift::Addon,
+    /// The paths of the changed fields, such as `spec.template.spec.nodeSelector`. Values are left
+    /// out, because they may be secret.
+    pub fields: Vec<String>,
 }
 
 /// The status of one etcd member.

@@ -1,6 +1,8 @@
 //! Arguments of the read-only commands: get, describe, wait, events and logs.
 
-use clap::{Args, ValueEnum};
+use clap::{Args, ValueEnum, builder::PossibleValuesParser};
+use muster_cluster::unit_log::Unit;
+use strum::VariantArray as _;
 
 use super::values::{self, Condition, LabelQuery, Subject};
 
@@ -115,4 +117,10 @@ pub struct LogsArgs {
     /// Stream new output as it arrives
     #[arg(short, long)]
     pub follow: bool,
+    /// Read up to 1,000 lines of this log from the machine instead (administrators only)
+    #[arg(long, value_parser = PossibleValuesParser::new(Unit::VARIANTS.iter().map(<&str>::from)))]
+    pub unit: Option<String>,
+    /// Start time for --unit: a duration such as 1h, or a UTC time (2026-12-01, 2026-12-01T08:00)
+    #[arg(long, value_parser = values::Since::parse, value_name = "WHEN", requires = "unit")]
+    pub since: Option<values::Since>,
 }

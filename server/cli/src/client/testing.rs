@@ -169,6 +169,7 @@ muster_proto::impl_service!(
     /// Machines and their maintenance.
     impl NodeService for Fake {
         type FollowLogsStream = Items<LogLine>;
+        type ReadUnitLogStream = Items<LogLine>;
 
         async fn list_nodes(&self, request: Request<ListNodesRequest>) -> RpcResult<NodeList> {
             let mut world = self.begin_call()?;
@@ -246,6 +247,10 @@ muster_proto::impl_service!(
         async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
             let lines = self.begin_call()?.logs.clone();
             Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))
+        }
+
+        async fn read_unit_log(&self, _: Request<ReadUnitLogRequest>) -> RpcResult<Items<LogLine>> {
+            Err(Refusal::unimplemented("tested against a real server"))
         }
 
         async fn adopt_node(&self, request: Request<NodeRequest>) -> RpcResult<Node> {

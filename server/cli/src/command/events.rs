@@ -1,8 +1,8 @@
-//! `muster events` and `muster logs`: print fleet events and a node's kubeadm output.
+//! `muster events` and `muster logs`: print fleet events and a node's logs.
 
 use std::{cell::Cell, ops::ControlFlow};
 
-use muster_proto::admin::v1::{FollowLogsRequest, ListEventsRequest, LogLine};
+use muster_proto::admin::v1::{FollowLogsRequest, ListEventsRequest, LogLine, ReadUnitLogRequest};
 
 use super::get::{self, WatchPrinter};
 use crate::{
@@ -65,8 +65,14 @@ pub(super) async fn logs(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let node = session.node(&args.node, cluster).await?;
-    let request = FollowLogsRequest { node: node.id.clone(), no_follow: !args.follow };
-    let lines = session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?;
+    let lines = if let Some(unit) = args.unit.clone() {
+        let since = args.since.map(|since| since.time(console.now()));
+        let request = ReadUnitLogRequest { node: node.id.clone(), unit, since, follow: args.follow };
+        session.call(async |client| client.nodes().read_unit_log(request.clone()).await).await?
+    } else {
+        let request = FollowLogsRequest { node: node.id.clone(), no_follow: !args.follow };
+        session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?
+    };
     // Do not reopen a broken stream, because it would repeat lines that were already printed.
     let mut is_empty = true;
     let mut each = |line: LogLine| {
@@ -76,7 +82,9 @@ pub(super) async fn logs(
     match session.read(lines, &mut each).await? {
         ControlFlow::Continue(()) | ControlFlow::Break(()) => {}
     }
-    if is_empty {
+    if is_empty && args.unit.is_some() {
+        console.info("The machine has no such lines.");
+    } else if is_empty {
         console.info(
             "No logs are available for this node. Each server keeps only the output it received since it started.",
         );

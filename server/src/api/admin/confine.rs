@@ -124,6 +124,7 @@ names! {
     WipeDiskRequest { node: node }
     MaintainNodesRequest { nodes: nodes }
     FollowLogsRequest { node: node }
+    ReadUnitLogRequest { node: node }
     CreateTokenRequest { cluster: cluster }
     ListTokensRequest { cluster: cluster_filter }
     RevokeTokenRequest { id: token }

@@ -20,7 +20,7 @@ use muster_cluster::maintenance::drain::NAMES_MAX;
 use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Inspection, Kubelets, Webhook};
 use muster_state::{ClusterId, command::RecordInspection, record::Cluster};
 
-use super::blocking_pods;
+use super::{addon_changes, blocking_pods};
 use crate::context::Server;
 use crate::kubernetes::{
     access::{self, Access, Identity},
@@ -126,6 +126,7 @@ async fn full_inspection(server: &Server, cluster: &Cluster) -> Result<Inspectio
         deprecated: deprecated(api, &responses).await?,
         webhooks: webhooks(api).await?,
         blocking_pods: Box::pin(blocking_pods::find(api)).await?,
+        addon_changes: addon_changes::find(api).await?,
         unread_api_servers: u32::try_from(clients.len().max(1) - responses.len()).unwrap_or(u32::MAX),
         ..inspection
     })

@@ -54,7 +54,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const CANARY_SECONDS: u64 = 5;
 /// The ConfigMap annotation that holds a [`ProxyRestart`], and the Pod label that identifies the
 /// Pods of that restart.
-const MARKER: &str = "muster/rollout";
+pub(super) const MARKER: &str = "muster/rollout";
 const DAEMON_SET: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
 const PODS: &str = "/api/v1/namespaces/kube-system/pods";
 

@@ -195,6 +195,22 @@ fn upgrade_is_blocked_once_for_each_missing_bundle() {
 }
 
 #[test]
+fn plan_names_the_changes_to_an_addon_only_if_kubeadm_will_replace_it() {
+    let mut fixture = Fixture::new();
+    let mut inspection = json!(fixture.cluster.inspection_since(0).unwrap());
+    inspection["addon_changes"] = json!([{ "addon": "Dns", "fields": ["spec.strategy"] }]);
+    fixture.cluster.maintenance.inspection = inspection.to_string();
+    let is_named = |fixture: &Fixture, versions: &[&str]| {
+        fixture.plan(versions).warnings.iter().any(|it| it.contains("coredns") && it.contains("spec.strategy"))
+    };
+    assert!(is_named(&fixture, &[NEW]));
+    fixture.set_api_server_flag("v", "2");
+    assert!(!is_named(&fixture, &[]));
+    fixture.cluster.spec.kubeadm.init = json!({ "skipPhases": ["addon/coredns"] });
+    assert!(!is_named(&fixture, &[NEW]));
+}
+
+#[test]
 fn worker_that_was_left_behind_blocks_an_upgrade_that_would_break_the_version_skew() {
     let is_blocked = |kubelet: &str, versions: &[&str]| {
         let mut fixture = Fixture::new();

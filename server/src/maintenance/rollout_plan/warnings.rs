@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use muster_cluster::{
     claim,
+    drift::Addon,
     enums::SoftwareSource,
     maintenance::{
         drain::{BLOCKING_PODS_MAX, DrainOptions, Obstacle},
-        upgrade::Inspection,
+        upgrade::{AddonChange, Inspection},
     },
     release::{EtcdVerdict, VersionNumbers},
 };
@@ -110,6 +111,7 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
         node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
     }));
     all.extend(drain_warnings(inputs, inspection));
+    all.extend(inspection.addon_changes.iter().filter_map(|change| addon_warning(inputs, change)));
     let foreign = format_names(
         inspection.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
     );
@@ -124,6 +126,19 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
         }
     }));
     all
+}
+
+/// Returns a warning if kubeadm will replace an add-on that has been changed.
+fn addon_warning(inputs: &Inputs<'_>, AddonChange { addon, fields }: &AddonChange) -> Option<String> {
+    inputs.last().filter(|_| !inputs.cluster.spec.excluded().contains(addon))?;
+    let (kind, fix) = match addon {
+        Addon::Proxy => ("DaemonSet", "apply them again afterwards"),
+        Addon::Dns => {
+            ("Deployment", "only a corednsdeployment patch keeps them (docs/clusters/change-configuration.md)")
+        }
+    };
+    let (name, fields) = (addon.name(), fields.join(", "));
+    Some(format!("kubeadm replaces the {kind} kube-system/{name}, and discards the changes to {fields}; {fix}"))
 }
 
 /// Returns the warnings about a change of the control plane endpoint.

@@ -7,6 +7,7 @@ messages! {
     enrolment_token(token) = "enrolment token {token}";
     node(id) = "node {id}";
     node_with_id(name, id) = "node {name} ({id})";
+    log_of_node(unit, node) = "log of {unit} on {node}";
     fleet(id) = "fleet {id}";
     cluster(name) = "cluster {name}";
     manifest_files(files, cluster) = "manifests [{files}] of cluster {cluster}";

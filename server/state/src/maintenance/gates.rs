@@ -148,7 +148,14 @@ impl State {
     pub(crate) fn note_restart(&mut self, job: &Job) {
         let restarts = |node: &&Node| node.is_control_plane() && job.kind.lock() == Some(LockKind::ControlPlane);
         let place = self.nodes.get(&job.node).filter(restarts).and_then(Node::placement);
-        let Some(cluster) = place.and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
+        if let Some(cluster) = place.map(|place| place.cluster.clone()) {
+            self.await_leases(&cluster);
+        }
+    }
+
+    /// Blocks further maintenance until the controller manager and the scheduler have renewed their Leases.
+    pub(crate) fn await_leases(&mut self, id: &ClusterId) {
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
         let record = &mut cluster.maintenance;
         record.gate.restarted_ms = self.now_ms;
         record.gate.leases = [(ControllerManagerReady, None), (SchedulerReady, None)].into();

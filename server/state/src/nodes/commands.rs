@@ -37,6 +37,31 @@ impl LockNode {
     }
 }
 
+/// Records in the audit log that a user reads a log on a machine, and has its agent offer a tunnel.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ReadUnitLog {
+    /// The node.
+    pub node: NodeId,
+    /// The log.
+    pub unit: muster_cluster::unit_log::Unit,
+}
+
+impl ReadUnitLog {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
+        let node = state.node(&self.node)?;
+        node.check_unlocked()?;
+        node.check_approved()?;
+        if node.attached.is_none() || node.simulated {
+            let problem = if node.simulated { msg::simulated_has_no_logs() } else { msg::logs_need_agent() };
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        }
+        state.change_node(&self.node, |node| node.serves_logs = true)?;
+        state.changes.push(Change::Node(self.node));
+        Ok(())
+    }
+}
+
 pub(crate) fn lock(state: &mut State, id: &NodeId, reason: Message) {
     let Some(node) = state.nodes.get_mut(id).filter(|node| node.locked.is_none()) else { return };
     node.locked = Some(reason.clone());

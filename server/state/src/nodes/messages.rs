@@ -38,6 +38,8 @@ messages! {
     join_failed(cause, step, next) = "{cause} in {step}{next}";
     waiting_for_etcd_lock(holder) = "nodes join etcd one at a time; {holder}";
     step(id) = "step {id}";
+    logs_need_agent() = "its agent is not connected; start it, or read the log on the machine";
+    simulated_has_no_logs() = "a simulated machine has no such log";
     approved_not_connected() = "approved; its agent has not connected yet";
     approved_with_wrong_clock(day) = "approved; its clock shows {day}, and it cannot connect until that is corrected";
     evaluating_preflight() = "evaluating the preflight report";

@@ -307,6 +307,9 @@ pub struct Node {
     /// different machines. Empty unless the machine is pending.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub other_than: BTreeSet<NodeId>,
+    /// Whether a user has requested one of the machine's logs since its agent connected.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub serves_logs: bool,
     /// The Node object, as last observed in the cluster's API.
     pub api: Option<ApiObservation>,
     /// The decisions on the node's CSRs, oldest first.
@@ -383,6 +386,11 @@ impl Node {
             && self.has_verified_key()
             && self.locked.is_none()
             && !self.simulated
+    }
+
+    /// Checks whether the node's agent should keep a tunnel ready, for its cluster or for its logs.
+    pub fn wants_tunnel(&self) -> bool {
+        self.may_tunnel() || (self.serves_logs && self.has_verified_key() && self.locked.is_none())
     }
 
     /// Checks whether the node's agent is connected and may proxy connections from the Muster

@@ -253,6 +253,8 @@ impl State {
         }
         self.delete_stale_nodes(id, stale);
         self.request_cordon_check(id, Restored::Cluster);
+        // The snapshot's Leases name holders that no longer run, so nothing would replace evicted Pods yet.
+        self.await_leases(id);
         self.restore_mut(id).into_iter().for_each(|restore| restore.holds_joins = has_own_keys || has_own_flags);
     }
 

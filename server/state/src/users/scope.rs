@@ -44,6 +44,7 @@ impl State {
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
+            Command::ReadUnitLog(it) => node(&it.node),
             Command::WipeDisk(it) => node(&it.node),
             Command::SubmitJob(it) => node(&it.node),
             Command::CancelJob(it) => self.job(&it.job).is_none_or(|job| node(&job.node)),

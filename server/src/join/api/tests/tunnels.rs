@@ -50,7 +50,7 @@ async fn offer(server: &Server, peer: &Peer) -> Result<Tunnel, Code> {
 }
 
 #[tokio::test]
-async fn tunnel_is_accepted_only_from_a_control_plane_that_has_joined_and_is_not_quarantined() {
+async fn tunnel_is_accepted_only_from_an_unlocked_node_that_is_a_joined_control_plane_or_serves_a_log() {
     let test_server = fleet_with_a_token().await;
     let (server, store) = (&test_server.server, &test_server.server.store);
     let is_refused = async |peer: &Peer| offer(server, peer).await.err() == Some(Code::FailedPrecondition);
@@ -67,6 +67,12 @@ async fn tunnel_is_accepted_only_from_a_control_plane_that_has_joined_and_is_not
     }
     join(server, &worker, JobKind::JoinWorker, Some(token)).await;
     assert!(is_refused(&workers_peer).await, "it is a worker");
+    let unit = muster_cluster::unit_log::Unit::Kubelet;
+    store.propose(muster_state::command::ReadUnitLog { node: worker.clone(), unit }).await.unwrap();
+    assert!(!is_refused(&workers_peer).await, "its log was requested");
+    assert!(!store.read(|state| state.nodes[&worker].offers_tunnel()), "it is still no route to the cluster");
+    store.propose(LockNode { node: worker.clone(), reason: String::new() }).await.unwrap();
+    assert!(is_refused(&workers_peer).await, "the worker is locked");
     assert!(is_refused(&Peer { spiffe: peer.spiffe.clone(), ..workers_peer }).await, "it has another key");
 
     let mut agent = offer(server, &peer).await.unwrap();

@@ -288,6 +288,7 @@ impl Enrol {
             departure: None,
             probed_ms: None,
             other_than: BTreeSet::new(),
+            serves_logs: false,
             drift: crate::record::NodeDrift::default(),
             maintenance: crate::maintenance::record::NodeMaintenance::default(),
             install: crate::record::NodeInstall::default(),

@@ -108,6 +108,7 @@ fn record_seen(node: &mut Node, stream: Option<Attachment>, Context { now_ms, ..
     // A late report from an earlier stream must not override the agent's current connection.
     let is_newest = |stream: &Attachment| node.attached.is_none_or(|at| !stream.is_older_than(&at));
     if let Some(stream) = stream.filter(is_newest) {
+        node.serves_logs &= node.attached == Some(stream);
         (node.attached, node.departure) = (Some(stream), None);
     }
 }

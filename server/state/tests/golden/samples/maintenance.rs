@@ -60,6 +60,13 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("CheckVirtualIp", plain(check_address)),
         ("AdvanceInstall", plain(muster_state::command::AdvanceInstall { node: "n1".into(), action: install })),
         ("WipeDisk", plain(wipe)),
+        (
+            "ReadUnitLog",
+            plain(muster_state::command::ReadUnitLog {
+                node: "n1".into(),
+                unit: muster_cluster::unit_log::Unit::Kubelet,
+            }),
+        ),
         ("CancelOperation", plain(muster_state::command::CancelOperation { operation: 7 })),
         ("RetryOperation", plain(muster_state::command::RetryOperation { operation: 7, by_administrator: false })),
         ("StartRollout", plain(with_files)),
@@ -91,6 +98,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("CheckVirtualIp", Reply::CheckVirtualIp((1, 3))),
         ("AdvanceInstall", Reply::AdvanceInstall(())),
         ("WipeDisk", Reply::WipeDisk(())),
+        ("ReadUnitLog", Reply::ReadUnitLog(())),
         ("CancelOperation", Reply::CancelOperation(())),
         ("RetryOperation", Reply::RetryOperation(())),
         ("RecordDrain", Reply::RecordDrain(())),
