@@ -72,11 +72,11 @@ async fn relay(tunnel: DuplexStream, query: &Query, reader: &StreamSender<LogLin
     let broken = || Status::failed_precondition(format!("the agent of {node_name} has stopped sending the log"));
     let mut tunnel = BufReader::new(tunnel);
     tunnel.write_all(format!("{}\n", serde_json::json!(query)).as_bytes()).await.map_err(|_| broken())?;
-    let (messages_max, patience) =
+    let (messages_max, message_timeout) =
         if *follow { (usize::MAX, STREAM_TIMEOUT) } else { (LINES_MAX + 1, MESSAGE_TIMEOUT) };
     for _ in 0..messages_max {
         let mut message = String::new();
-        let read = timeout(patience, (&mut tunnel).take(MESSAGE_BYTES_MAX as u64).read_line(&mut message)).await;
+        let read = timeout(message_timeout, (&mut tunnel).take(MESSAGE_BYTES_MAX as u64).read_line(&mut message)).await;
         match read.ok().and_then(|_| serde_json::from_str(&message).ok()).ok_or_else(broken)? {
             Record::Line { at_us, text } => {
                 reader.send_or_cut_off(LogLine { at: timestamp(at_us / 1000), step: unit.to_string(), text }).await?;
@@ -85,10 +85,10 @@ async fn relay(tunnel: DuplexStream, query: &Query, reader: &StreamSender<LogLin
                 let own = format!("cannot read the log of {unit} on {node_name}");
                 return Err(Status::failed_precondition(claim::quote(&own, &muster_state::limits::clip(&why))));
             }
-            Record::End => break,
+            Record::End => return Ok(()),
         }
     }
-    Ok(())
+    Err(Status::failed_precondition(format!("the agent of {node_name} has sent more than {LINES_MAX} lines")))
 }
 
 #[cfg(test)]
@@ -118,7 +118,9 @@ mod tests {
         assert_eq!(relayed(line(1) + "\"End\"\n").await, (1, None));
         assert_eq!(relayed(line(1)).await, (1, broken.clone()));
         assert_eq!(relayed(line(MESSAGE_BYTES_MAX)).await, (0, broken));
-        assert_eq!(relayed(line(1).repeat(2 * LINES_MAX)).await.0, LINES_MAX + 1);
+        assert_eq!(relayed(line(1).repeat(LINES_MAX) + "\"End\"\n").await, (LINES_MAX, None));
+        let excess = Some(format!("the agent of w1 has sent more than {LINES_MAX} lines"));
+        assert_eq!(relayed(line(1).repeat(2 * LINES_MAX)).await, (LINES_MAX + 1, excess));
         let failure = relayed("{\"Failed\":\"no journal\"}\n".into()).await.1;
         assert_eq!(failure.unwrap(), "cannot read the log of kubelet on w1. Agent reported: no journal");
     }
