@@ -6,13 +6,14 @@
 #   load            The address stays where it is while its holder is overloaded
 #   split           Two holders are reported while a firewall blocks VRRP
 #   unready         The address leaves a node whose API server fails /readyz
+#   starved         The address stays while no API server accepts a connection in time
 #   power-loss      While Muster is down, the holder loses power, and returns
 #   reboot          `muster node reboot` moves the address first
 #   update          A rollout moves the address before it restarts the holder's API server
 #   second-cluster  Preflight refusals; a second cluster on the subnet, which changes its address and then gives it up
 #   ipv6            An IPv6 cluster, whose virtual IP never becomes the node's own address
 set -euo pipefail
-SECTIONS=(drift foreign-vrrp load split unready power-loss reboot update second-cluster ipv6)
+SECTIONS=(drift foreign-vrrp load split unready starved power-loss reboot update second-cluster ipv6)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -134,6 +135,18 @@ test_unready() {
   check_one_move "$holder"
 }
 
+test_starved() {
+  local holder name
+  settle
+  holder=$(holders $VIP)
+  # The kernel drops connection requests like this once a starved API server's accept queue is full.
+  for name in n1 n2 n3; do node exec "$name" iptables -I INPUT -p tcp --dport 6443 --syn -j DROP; done
+  # keepalived acts after 3 failed checks, which take 11 s each.
+  check_consistently 50 "the holder keeps the address" "$holder" holders $VIP
+  for name in n1 n2 n3; do node exec "$name" iptables -D INPUT -p tcp --dport 6443 --syn -j DROP; done
+  check_eventually 10 "the API answers there" ready is_ready $VIP
+}
+
 test_power-loss() {
   local holder successor since seconds
   settle
@@ -187,7 +200,7 @@ test_update() {
 write_small() { # NAME NODE FIELD…
   printf 'apiVersion: muster/v1\nkind: Cluster\nmetadata: { name: %s }\nspec:\n  kubernetes:\n    version: %s\n' "$1" "$KUBERNETES"
   printf '    %s\n' "${@:3}"
-  printf '  admission: bound\n  manifests: [%s]\n  pools: [{ name: cp, role: control-plane, count: 1, nodes: [{ name: %s }] }]\n' "${MANIFESTS:-}" "$2"
+  printf '  admission: bound\n  addons: [%s]\n  pools: [{ name: cp, role: control-plane, count: 1, nodes: [{ name: %s }] }]\n' "${ADDONS:-}" "$2"
 }
 apply_small() { write_small "$@" >"$WORK/$1-input.yaml"; with_lab_version "$WORK/$1-input.yaml" >"$WORK/$1.yaml"; muster cluster apply -f "$WORK/$1.yaml" --yes; }
 create_small() { apply_small "$@" | save_agent_command "$2"; }
@@ -200,7 +213,7 @@ check_finding() { # NODE DESCRIPTION TEXT
 node_address() { CONTROL_PLANE=$1 kubectl get node "$1" -o jsonpath='{.status.addresses[?(@.type=="InternalIP")].address}'; } # NODE
 
 test_second-cluster() {
-  local holder MANIFESTS=network-plugin.yaml CURL_HOME=/nonexistent
+  local holder ADDONS='{ name: network-plugin, files: [network-plugin.yaml] }' CURL_HOME=/nonexistent
   settle
   holder=$(holders $VIP)
   check_fails "two clusters cannot have the same address" apply_small second n4 "virtualIP: $VIP"

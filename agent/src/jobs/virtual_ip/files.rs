@@ -100,7 +100,8 @@ fi
 [ -d /run/muster ] || mkdir -m 700 /run/muster
 # The endpoint must survive the removal of the agent.
 [ -x {agent} ] || exit 0
-exec {agent} virtual-ip \"$1\"
+# keepalived counts a check that is starved of CPU time as failed.
+exec nice -n -20 {agent} virtual-ip \"$1\"
 "
     )
 }

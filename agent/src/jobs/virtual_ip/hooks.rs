@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use muster_dial::Fault;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::files::{CONFIG, CONFIRMED, LOADED};
@@ -27,7 +28,9 @@ enum Health {
     Ready,
     /// It accepts connections, but fails `/readyz`, is too slow or rejects the client certificate.
     Unready,
-    /// It accepts no connections.
+    /// A connection timed out. It is down or overloaded, or this machine is overloaded or cut off.
+    Unknown,
+    /// It refuses connections, or there is no route to it.
     Down,
 }
 
@@ -39,15 +42,19 @@ async fn probe(host: &dyn Host, address: SocketAddr) -> Health {
     match timeout(REQUEST_TIMEOUT, Box::pin(api::send(host, api::KUBELET, Some(&address), &request))).await {
         Ok(Ok(response)) if response.status == 200 => Health::Ready,
         Ok(Ok(_)) => Health::Unready,
-        _ if muster_dial::tcp(&address, CONNECT_TIMEOUT).await.is_ok() => Health::Unready,
-        _ => Health::Down,
+        _ => match muster_dial::tcp(&address, CONNECT_TIMEOUT).await {
+            Ok(_) => Health::Unready,
+            Err(error) if error.faults.iter().all(|(_, fault)| matches!(fault, Fault::Silent)) => Health::Unknown,
+            Err(_) => Health::Down,
+        },
     }
 }
 
-/// Decides whether a node with an unready API server may hold the address. It may if the other API
-/// servers are unready too, as when etcd is overloaded: a move would then only break connections.
-fn is_as_good_as(peers: &[Health]) -> bool {
-    peers.contains(&Health::Unready) && !peers.contains(&Health::Ready)
+/// Decides whether a node whose API server is `own`, and not ready, may hold the address. It may if the
+/// others are no better, as when etcd or all machines are overloaded: a move would then only break
+/// connections. A node that gets answers only from itself is cut off.
+fn is_as_good_as(own: Health, peers: &[Health]) -> bool {
+    (own == Health::Unknown || peers.contains(&Health::Unready)) && !peers.contains(&Health::Ready)
 }
 
 /// Checks whether this node may hold the virtual IP. Takes at most 11 seconds.
@@ -63,9 +70,10 @@ pub(crate) async fn check(host: &dyn Host) -> bool {
     match probe(host, own).await {
         Health::Ready => true,
         Health::Down => false,
-        Health::Unready => {
-            is_as_good_as(&join_all(peers.iter().map(|peer| probe(host, SocketAddr::new(*peer, own.port())))).await)
-        }
+        health @ (Health::Unready | Health::Unknown) => is_as_good_as(
+            health,
+            &join_all(peers.iter().map(|peer| probe(host, SocketAddr::new(*peer, own.port())))).await,
+        ),
     }
 }
 
@@ -94,12 +102,19 @@ pub(super) fn record_loaded(host: &dyn Host) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::Health::{Down, Ready, Unready};
+    use super::Health::{Down, Ready, Unknown, Unready};
     use super::*;
 
     #[test]
     fn unready_node_keeps_the_address_only_if_it_reaches_peers_and_none_of_them_is_ready() {
         let cases = [[Unready, Unready], [Unready, Down], [Unready, Ready], [Down, Down]];
-        assert_eq!(cases.map(|peers| is_as_good_as(&peers)), [true, true, false, false]);
+        assert_eq!(cases.map(|peers| is_as_good_as(Unready, &peers)), [true, true, false, false]);
+        assert!(!is_as_good_as(Unready, &[Unknown, Unknown]));
+    }
+
+    #[test]
+    fn node_that_cannot_even_reach_itself_gives_the_address_only_to_a_ready_peer() {
+        let cases = [[Unknown, Unknown], [Down, Unready], [Unknown, Ready]];
+        assert_eq!(cases.map(|peers| is_as_good_as(Unknown, &peers)), [true, true, false]);
     }
 }
