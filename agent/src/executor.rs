@@ -123,6 +123,14 @@ impl Executor {
         }
     }
 
+    /// Checks whether a joined node's last report no longer describes its operating system.
+    pub(crate) async fn has_host_changed(&self) -> bool {
+        match self {
+            Self::Kubeadm(kubeadm) => Box::pin(kubeadm.has_host_changed()).await,
+            Self::Simulated(_) => false,
+        }
+    }
+
     /// Returns the control plane's certificate expiry dates and stopped Pods; both are empty on a
     /// worker. Cheap enough to call every few seconds.
     pub fn control_plane(&self) -> ControlPlane {

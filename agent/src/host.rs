@@ -340,6 +340,7 @@ pub trait Host: Send + Sync + 'static {
     }
 
     /// Checks whether an executable with this name is in the search path.
+    /// An absolute path is checked as it is.
     fn has_program(&self, program: &str) -> bool;
 
     /// Returns the path of the executable with this name.

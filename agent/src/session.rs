@@ -79,6 +79,8 @@ enum Event {
     Preflight(Box<Preflight>),
     /// The warning about this node's kubelet, if it is down.
     KubeletDown(Option<Finding>),
+    /// The last preflight report no longer describes the operating system.
+    HostChanged,
     /// The static Pods that have failed a readiness check.
     Unready(Vec<String>),
     Renewed(Result<Identity, String>),
@@ -389,6 +391,7 @@ impl Session {
             }
             Event::Unready(failed) => self.on_readiness(failed),
             Event::VirtualIps(statuses) => self.on_virtual_ips(statuses),
+            Event::HostChanged => self.spawn_preflight(),
             Event::KubeletDown(down) => self.on_kubelet(down),
             // An installation has begun since the request. The old key stays valid until the new one is used.
             Event::Renewed(Ok(_)) if !self.may_rotate_key() => self.clocks.renew.mark_failed(),

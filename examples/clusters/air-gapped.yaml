@@ -8,7 +8,7 @@ spec:
     version: v1.34.3
     endpoint: k8s.offline.example.org:6443
   # Change the image names in the manifest to the local registry.
-  # manifests: [kube-flannel.yml]
+  # addons: [{ name: flannel, files: [kube-flannel.yml] }]
   pools:
     - name: control
       role: control-plane

@@ -9,7 +9,7 @@ spec:
     endpoint: k8s.batch.example.org:6443
     # Each node gets a /24, so a /14 is enough for 1,024 nodes.
     podSubnet: 10.244.0.0/14
-  # manifests: [calico.yaml]
+  # addons: [{ name: calico, files: [calico.yaml] }]
   pools:
     - name: control
       role: control-plane

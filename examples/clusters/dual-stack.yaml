@@ -9,7 +9,7 @@ spec:
     endpoint: k8s.dual.example.org:6443
     podSubnet: 10.244.0.0/16,fd00:10:244::/56
     serviceSubnet: 10.96.0.0/16,fd00:10:96::/112
-  # manifests: [calico.yaml]
+  # addons: [{ name: calico, files: [calico.yaml] }]
   pools:
     - name: control
       role: control-plane

@@ -11,7 +11,7 @@ spec:
     # A free address in the control planes' subnet.
     virtualIP: 192.0.2.200
     podSubnet: 10.244.0.0/16
-  # manifests: [kube-flannel.yml]
+  # addons: [{ name: flannel, files: [kube-flannel.yml] }]
   pools:
     - name: control-plane
       role: control-plane

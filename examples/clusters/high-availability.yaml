@@ -10,7 +10,7 @@ spec:
     virtualIP: 192.0.2.100
     # Optional: a DNS name of that address. For an external load balancer, set this instead of virtualIP.
     # endpoint: k8s.prod.example.org:6443
-  # manifests: [calico.yaml]
+  # addons: [{ name: calico, files: [calico.yaml] }]
   maintenance: ["Mon-Fri 22:00-04:00"]
   pools:
     - name: control

@@ -9,7 +9,7 @@ spec:
     # A DNS name for cp1. Point it at a load balancer later to add control planes.
     endpoint: k8s.test.example.org:6443
   # Nodes stay NotReady without a CNI plugin. Save its manifest next to this file, and uncomment:
-  # manifests: [kube-flannel.yml]
+  # addons: [{ name: flannel, files: [kube-flannel.yml] }]
   pools:
     - name: control
       role: control-plane

@@ -26,12 +26,14 @@ const FILES: [&str; 13] = [
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 18] = [
+const SECRET: [&str; 20] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
     ".muster.join.v1.File",
     ".muster.admin.v1.PkiFile",
-    ".muster.admin.v1.ManifestFile",
+    ".muster.admin.v1.AddonFile",
+    ".muster.admin.v1.AddonSource",
+    ".muster.admin.v1.FileContent",
     ".muster.admin.v1.ImportClusterRequest",
     ".muster.admin.v1.SetClusterCredentialsRequest",
     ".muster.admin.v1.JoinCommand",

@@ -1,7 +1,7 @@
 //! Methods of the `Verdict` and `Problem` messages.
 
 use crate::admin::v1::{
-    Node, Problem, Verdict,
+    FixStep, Node, Problem, Verdict,
     problem::{Kind, Severity},
 };
 use crate::enrolment::v1::Phase;
@@ -21,12 +21,39 @@ pub enum MachineState {
     Denied,
 }
 
+impl FixStep {
+    /// Splits a message into steps. Each run of commands in backticks ends a step.
+    fn parse(message: &str) -> Vec<Self> {
+        let mut steps: Vec<Self> = Vec::new();
+        for (at, part) in message.split('`').enumerate() {
+            let text = part.trim_matches([' ', ':', ';', ',', '.']).trim_start_matches("and ");
+            match steps.last_mut() {
+                Some(step) if at % 2 == 1 => step.commands.push(part.to_owned()),
+                Some(_) if text.is_empty() => {}
+                _ => steps.push(Self { text: text.to_owned(), commands: Vec::new() }),
+            }
+        }
+        steps.retain(|step| *step != Self::default());
+        steps
+    }
+}
+
 impl Problem {
-    /// Creates a problem with severity `Broken` and an empty list of affected machines.
-    pub fn new(kind: Kind, subject: &str, what: &str, reason: &str, next: &str) -> Self {
-        // Messages mark commands with backticks.
-        let [subject, what, reason, next] = [subject, what, reason, next].map(|text| text.replace('`', ""));
-        Self { kind: kind.into(), severity: Severity::Broken.into(), subject, what, reason, next, ..Self::default() }
+    /// Creates a problem with severity `Broken` and an empty list of affected machines. `fix` marks
+    /// its commands with backticks, so it must contain no free text from a machine.
+    pub fn new(kind: Kind, subject: &str, what: &str, reason: &str, fix: &str) -> Self {
+        let [subject, what, reason] = [subject, what, reason].map(|text| text.replace('`', ""));
+        let (kind, severity, fix) = (kind.into(), Severity::Broken.into(), FixStep::parse(fix));
+        Self { kind, severity, subject, what, reason, fix, ..Self::default() }
+    }
+
+    /// Formats the fix as one line, such as `on the machine: systemctl start kubelet; if …`.
+    pub fn fix_line(&self) -> String {
+        let step = |step: &FixStep| {
+            let separator = if step.text.is_empty() || step.commands.is_empty() { "" } else { ": " };
+            format!("{}{separator}{}", step.text, step.commands.join("; "))
+        };
+        self.fix.iter().map(step).collect::<Vec<_>>().join("; ")
     }
 
     /// Returns the problem's heading for a list, with "(no action needed yet)" appended if its
@@ -64,5 +91,23 @@ impl MachineState {
             Phase::Ready => Self::Ready,
             _ => Self::Joining,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commands_are_kept_apart_from_prose() {
+        let fix = "`uptime`; on the machine: `df -h`, `df -i`; otherwise wait.";
+        let problem = Problem::new(Kind::Failed, "", "", "", fix);
+        let steps: Vec<_> = problem.fix.iter().map(|step| (step.text.as_str(), step.commands.join("|"))).collect();
+        assert_eq!(
+            steps,
+            [("", "uptime".into()), ("on the machine", "df -h|df -i".into()), ("otherwise wait", String::new())]
+        );
+        assert_eq!(problem.fix_line(), "uptime; on the machine: df -h; df -i; otherwise wait");
+        assert_eq!(FixStep::parse(""), []);
     }
 }

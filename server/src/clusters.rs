@@ -4,7 +4,6 @@ pub(crate) mod api;
 pub mod client_identity;
 pub mod create;
 pub mod import;
-pub mod manifests;
 pub mod pki;
 pub mod renew_ca_certificates;
 pub mod set_credentials;

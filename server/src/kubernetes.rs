@@ -4,7 +4,7 @@
 //! delay the others. The task has three independent parts:
 //!
 //! - `link` maintains a connection to one API server and runs the controllers: `nodes`, `requests`
-//!   (CSRs), `tokens`, `certificates`, `manifests`, `settings` and `maintenance`.
+//!   (CSRs), `tokens`, `certificates`, `addons`, `settings` and `maintenance`.
 //! - `health` probes every component and records condition transitions.
 //! - `etcd` monitors etcd and removes the members that the replicated state has marked for removal.
 //!
@@ -31,7 +31,6 @@ pub(crate) mod health;
 pub(crate) mod http_calls;
 mod import_survey;
 mod link;
-mod manifests;
 mod node_deletion;
 pub(crate) mod nodes;
 mod rbac_install;
@@ -49,6 +48,6 @@ mod watcher;
 
 pub use crate::maintenance::kubernetes::preflight::check_upgrade;
 pub use import_survey::survey;
-pub use manifests::bind_users;
+pub use rbac_install::bind_users;
 pub use settings::restore_renewals;
 pub use task::run;

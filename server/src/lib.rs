@@ -28,6 +28,7 @@
 //! assert!(Config::parse(file, "[server]\nunknown_key = 1\n").is_err());
 //! ```
 
+mod addons;
 pub mod api;
 pub mod app;
 pub mod artifacts;

@@ -20,7 +20,7 @@ use futures_util::StreamExt as _;
 use http::{Method, Request, Response};
 use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
 use muster_cluster::maintenance::drain::CORDONED_BY;
-use muster_kubeadm::{jws, token::BootstrapToken, user_rbac};
+use muster_kubeadm::{jws, token::BootstrapToken};
 use muster_state::{
     ClusterId, NodeName, State,
     record::{BootstrapTokenState, Cluster, Node},
@@ -31,11 +31,9 @@ use sha2::{Digest as _, Sha256};
 
 use crate::kubernetes::{error::LinkError, http_calls::text};
 use crate::{
-    clusters::manifests,
     context::{ClusterSimulator, Server, SimulatedApi},
     telemetry::metrics::simulator_cpu,
 };
-use muster_kubeadm::controller_rbac;
 
 /// The content of the simulated `cluster-info`.
 const KUBECONFIG: &str = "simulated";
@@ -145,18 +143,15 @@ impl Simulator {
             }));
         }
         let now_ms = self.0.server.store.clock_ms();
-        let (code, body) = match path.split('/').collect::<Vec<_>>()[1..] {
-            ["api", _] | ["apis", _, _] => self.discovery(),
-            _ => self.0.server.store.read(|state| {
-                let cluster = state.clusters.get(&self.0.id).ok_or(LinkError::Absent)?;
-                let is_up = |node: &&Node| !node.has_left() && faults([*node], "ApiServerDown").next().is_none();
-                let mut up = planes(state, cluster).filter(is_up);
-                let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
-                let own =
-                    own.ok_or_else(|| LinkError::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
-                Ok::<_, LinkError>(self.answer(state, cluster, own, request, now_ms))
-            })?,
-        };
+        let (code, body) = self.0.server.store.read(|state| {
+            let cluster = state.clusters.get(&self.0.id).ok_or(LinkError::Absent)?;
+            let is_up = |node: &&Node| !node.has_left() && faults([*node], "ApiServerDown").next().is_none();
+            let mut up = planes(state, cluster).filter(is_up);
+            let own = up.find(|node| node_name.is_empty() || node.label() == node_name);
+            let own =
+                own.ok_or_else(|| LinkError::NotServing(format!("on {node_name}: kube-apiserver is not running")))?;
+            Ok::<_, LinkError>(self.answer(state, cluster, own, request, now_ms))
+        })?;
         let mut response = Response::new(Body::from(body.to_string()));
         *response.status_mut() = code.try_into().unwrap_or_default();
         Ok(response)
@@ -227,20 +222,6 @@ impl Simulator {
         let owners = [json!({ "kind": "StatefulSet", "controller": true })];
         let metadata = json!({ "namespace": "simulated", "name": "db-0", "ownerReferences": owners });
         list(nodes.iter().map(|node| json!({ "metadata": metadata, "spec": { "nodeName": node } })))
-    }
-
-    /// Returns a discovery response that lists every kind that Muster applies, regardless of API
-    /// group.
-    fn discovery(&self) -> Answer {
-        let cluster = self.0.server.store.read(|state| state.clusters.get(&self.0.id).cloned());
-        let manifests = cluster.and_then(|cluster| manifests::open(&self.0.server, &cluster).ok()).unwrap_or_default();
-        let own = [controller_rbac::objects("simulated", true).unwrap_or_default(), user_rbac::bindings()].concat();
-        let kinds: BTreeSet<String> =
-            own.into_iter().chain(manifests.expose()).map(|it| text(&it["kind"]).into()).collect();
-        (
-            200,
-            json!({ "resources": kinds.iter().map(|kind| json!({ "kind": kind, "name": "objects" })).collect::<Vec<_>>() }),
-        )
     }
 
     fn serve_secret(&self, state: &State, name: &str, request: &Request<Value>) -> Answer {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Sourced after lab.sh by tests that form a cluster. Adds two checks: the first control plane has no network plugin until `manifests:`
+# Sourced after lab.sh by tests that form a cluster. Adds two checks: the first control plane has no network plugin until `addons:`
 # installs one, and two users run kubectl with their own credentials. Call the functions in the order in which they are defined.
 as_user() { # USER COMMAND...: runs it with that user's kubeconfig
   node exec s1 env HOME="$WORK/$1" MUSTER_CONFIG="$WORK/$1/config.toml" "${@:2}"
@@ -41,17 +41,17 @@ set_up_kubectl() {
   check "revoking says how long kubectl works" "$(muster user revoke ann --yes | has 'still works in cluster lab')" there
 }
 
-# Saves the state of the manifests as $WORK/outcome. Fails until they have been tried.
-manifests_outcome() { muster get clusters lab -o json | jq -er '.manifests.state | select(. == "Applied" or . == "Failed")' >"$WORK/outcome"; }
+# Saves the result of the first try to apply the add-on as $WORK/outcome. Fails until then.
+addon_outcome() { muster get clusters lab -o json | jq -er '.addons[0].phase | select(. != "Pending") | if . == "Failed" then . else "Applied" end' >"$WORK/outcome"; }
 install_network_plugin() {
   sed "s|PAUSE_IMAGE|$(image pause)|" "$HERE/manifest-features.yaml" >"$WORK/plugin.yaml"
-  echo '  manifests: [network-plugin.yaml, plugin.yaml]' >>"$WORK/cluster.yaml"
+  echo '  addons: [{ name: plugin, files: [network-plugin.yaml, plugin.yaml] }]' >>"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml"
-  RETRY_INTERVAL=0.1 retry 120 manifests_outcome
-  check "the manifests were applied at the first try" "$(<"$WORK/outcome")" Applied
+  RETRY_INTERVAL=0.1 retry 120 addon_outcome
+  check "the add-on was applied at the first try" "$(<"$WORK/outcome")" Applied
   wait "$WAITING" || { muster describe cluster lab; kubectl -n plugin describe pods; false; }
-  check "the Node is Ready once manifests have brought a plugin" "$(has 'Next: muster kubeconfig lab' <"$WORK/wait.txt")" there
-  check "describe says so" "$(muster describe cluster lab | has 'network-plugin.yaml, plugin.yaml (10 objects): applied')" there
+  check "the Node is Ready once the add-on has brought a plugin" "$(has 'Next: muster kubeconfig lab' <"$WORK/wait.txt")" there
+  check "describe says so" "$(muster describe cluster lab | has 'network-plugin.yaml, plugin.yaml, 10 objects')" there
   check "they were read as kubectl reads them" \
     "$(kubectl -n plugin get daemonset plugin -o jsonpath='{..secret.defaultMode}')" 256
 }

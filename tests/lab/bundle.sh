@@ -8,6 +8,7 @@
 #   damaged              a damaged bundle is refused, and nothing changes
 #   garbage-collection   under disk pressure the kubelet deletes an unused image, but none of the bundle's
 #   power-cut            the worker returns after a power cut
+#   addon                an add-on is refused until a replaced bundle has its image, which the nodes import without a drain
 #   upgrade              a second bundle upgrades the cluster to 1.34.3, and containerd to its next major version
 #   behind               a worker that has 1.33.4 installed joins at the cluster's version; needs `upgrade`
 #   runtime-config       an unusable containerd configuration stops the installation until the pool allows its replacement
@@ -15,7 +16,7 @@
 set -euo pipefail
 VARIANTS=(ha) PLANE_COUNT=1 TO=1.34.3
 [ "${1:-}" != "${VARIANTS[0]}" ] || { PLANE_COUNT=3; shift; }
-SECTIONS=(create damaged garbage-collection power-cut upgrade behind runtime-config packages)
+SECTIONS=(create damaged garbage-collection power-cut addon upgrade behind runtime-config packages)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 ! is_selected behind || is_selected upgrade || { echo "error: the section behind needs the section upgrade" >&2; exit 2; }
@@ -135,12 +136,39 @@ test_power-cut() {
   check_service_by_name n4
 }
 
+test_addon() {
+  local image pods
+  image=$(image kube-proxy "$K8S_LAB/../$TO") pods=$(kubectl get pods -A -o name)
+  jq -n --arg image "$image" '{ apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "extra" }, spec: {
+    selector: { matchLabels: { app: "extra" } }, template: { metadata: { labels: { app: "extra" } }, spec: { tolerations: [{ operator: "Exists" }],
+    terminationGracePeriodSeconds: 1, containers: [{ name: "main", image: $image, command: ["sh", "-c", "sleep 1d"] }] } } } }' >"$WORK/extra.json"
+  sed -i 's/^\(  addons: .*\)]$/\1, { name: extra, files: [extra.json] }]/' "$WORK/cluster.yaml"
+  check_fails "an add-on whose image the bundle lacks is refused" muster cluster apply -f "$WORK/cluster.yaml" --yes
+  check_output "lacks $image, and n[0-9] cannot pull"
+  printf '# Not used by any add-on\n%s\n' "$SPARE" >"$WORK/images.txt"
+  create_bundle "${KUBERNETES#v}" "$WORK/extra.tar" -f "$WORK/cluster.yaml" --image-list "$WORK/images.txt" | tee "$WORK/output"
+  check_output "${SPARE#*@}"
+  muster bundle upload "$WORK/extra.tar" --replace
+  rm "$WORK/extra.tar"
+  muster cluster apply -f "$WORK/cluster.yaml"
+  check_succeeds "the add-on becomes ready" muster wait cluster/lab --for condition=AddonsReady --timeout 3m
+  check "its Pods never lacked the image" "$(count 'Pulling|ErrImage' kubectl get events --field-selector involvedObject.kind=Pod)" 0
+  check "no Pod was evicted" "$(kubectl get pods -A -o name | grep -v pod/extra-)" "$pods"
+}
+
 test_upgrade() {
   local name
   check_fails "an upgrade is refused without its bundle" upgrade --dry-run
   check_output 'muster bundle'
+  if is_selected addon; then
+    create_bundle "$TO" "$WORK/next.tar" >/dev/null
+    muster bundle upload "$WORK/next.tar"
+    rm "$WORK/next.tar"
+    check_fails "an upgrade is refused with a bundle that lacks the add-ons' images" upgrade --dry-run
+    check_output 'lacks images of add-ons'
+  fi
   create_bundle "$TO" "$WORK/next.tar" -f "$WORK/cluster.yaml"
-  muster bundle upload "$WORK/next.tar"
+  muster bundle upload "$WORK/next.tar" --replace
   rm "$WORK/next.tar"
   begin; until_done 15
   sed -i "s/version: v[0-9.]*/version: v$TO/" "$WORK/cluster.yaml"

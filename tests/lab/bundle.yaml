@@ -7,7 +7,7 @@ spec:
     version: v1.33.4
     endpoint: "ENDPOINT:6443"
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - name: cp
       role: control-plane

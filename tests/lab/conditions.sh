@@ -286,7 +286,7 @@ EDIT="/^    init:/d; /^    join:/d; /patches:/d
   s|^      role: worker|&\n      taints: [\"muster.example/lab=yes:NoSchedule\"]|" cluster 3 1
 wait_until_healthy 120
 # EtcdDataIntact appears after the first probe of the data.
-check_eventually 60 "all 16 conditions of a healthy cluster are reported" 16 count . conditions
+check_eventually 60 "all 17 conditions of a healthy cluster are reported" 17 count . conditions
 conditions
 
 for CASE in "${CASES[@]}"; do

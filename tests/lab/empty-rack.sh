@@ -39,7 +39,7 @@ build_image() {
 # Applies the manual's cluster file with the lab's network plugin, and with this disk selector for the workers.
 apply_with_disk() { # SELECTOR
   with_lab_version "$TOP/examples/clusters/empty-rack.yaml" |
-    sed "s/^ *\(# \)\?manifests:.*/  manifests: [network-plugin.yaml]/; s/disk: {.*/disk: $1/" >"$WORK/cluster.yaml"
+    sed "s/^ *\(# \)\?addons:.*/  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]/; s/disk: {.*/disk: $1/" >"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml" --yes
 }
 # Runs dnsmasq with the printed configuration in the network of the server's host.

@@ -9,7 +9,7 @@ spec:
     csrApproval: muster
     clusterInfo: closed
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - name: cp
       role: control-plane

@@ -34,7 +34,7 @@ spec:
     endpoint: "192.0.2.11:6443"
   keyAlgorithm: ECDSA-P256
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: cp, role: control-plane, nodes: [{ name: n1, address: 192.0.2.11 }] }
     - { name: worker, role: worker }

@@ -28,7 +28,7 @@ node exec n1 sh -ec 'mkdir -p /var/lib/kubelet; mount -t tmpfs -o size=100m tmpf
 check "preflight warns of a full disk" "$(node exec n1 muster-agent preflight | grep -c '/var/lib/kubelet has 8 % of its space free')" 1
 node exec n1 umount /var/lib/kubelet
 serve
-sed /manifests:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
+sed /addons:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
 apply "$WORK/given.yaml" n1 n3
 start_without_network_plugin
 set_up_kubectl

@@ -25,7 +25,7 @@ has_renewed_lease() { local now; now=$(lease_renew_time "$1") && [ "$now" != "$2
 section "four machines, two of them with files from an earlier installation"
 machines n1 n2 n3 n4
 serve
-sed /manifests:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
+sed /addons:/d "$HERE/cluster.yaml" >"$WORK/given.yaml"
 apply "$WORK/given.yaml" n1 n2 n3 n4
 start_without_network_plugin
 set_up_kubectl

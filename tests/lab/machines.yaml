@@ -9,7 +9,7 @@ spec:
     podSubnet: 198.19.0.0/16,2001:db8:2::/56
     serviceSubnet: 198.18.0.0/20,2001:db8:1::/112
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - name: cp
       role: control-plane

@@ -150,7 +150,7 @@ metadata: { name: lab }
 spec:
   kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools: [{ name: cp, role: control-plane }, { name: worker, role: worker }]
   kubeadm: { init: { $timeouts }, join: { $timeouts } }
 END

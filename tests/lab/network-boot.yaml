@@ -6,7 +6,7 @@ spec:
   kubernetes:
     version: v1.34.3
     endpoint: k8s.prod:6443
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: control-plane, role: control-plane, names: hostname }
     - { name: worker, role: worker, admission: token, names: hostname }

@@ -1,5 +1,6 @@
 # A host-gateway network plugin. Like Flannel it is a DaemonSet that reaches the API server by its Service address, so it depends on
-# kube-proxy. It configures the CNI bridge plugin with the Node's podCIDR, and adds routes to the other Nodes.
+# kube-proxy. It installs a binary into /opt/cni/bin, which configures the CNI bridge plugin with the Node's podCIDR. It also adds routes
+# to the other Nodes.
 apiVersion: v1
 kind: Namespace
 metadata: { name: host-routes }
@@ -32,19 +33,21 @@ spec:
       serviceAccountName: host-routes
       terminationGracePeriodSeconds: 1
       tolerations: [{ operator: Exists, effect: NoSchedule }]
-      volumes: [{ name: cni, hostPath: { path: /etc/cni/net.d } }]
+      volumes: [{ name: cni, hostPath: { path: /etc/cni/net.d } }, { name: bin, hostPath: { path: /opt/cni/bin } }]
       containers:
         - name: routes
           image: TOOLS_IMAGE
           securityContext: { capabilities: { add: [NET_ADMIN] } }
           env: [{ name: NODE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }]
-          volumeMounts: [{ name: cni, mountPath: /cni }]
+          volumeMounts: [{ name: cni, mountPath: /cni }, { name: bin, mountPath: /cni-bin }]
           command:
             - sh
             - -c
             - |
               # PID 1 ignores SIGTERM without a handler, which delays a reboot by 90 s.
               trap 'exit 0' TERM
+              printf '#!/bin/sh\nexec "${0%%/*}/bridge"\n' >/cni-bin/.host-routes
+              chmod +x /cni-bin/.host-routes && sync /cni-bin/.host-routes && mv /cni-bin/.host-routes /cni-bin/host-routes
               cd /var/run/secrets/kubernetes.io/serviceaccount
               while :; do
                 echo "Authorization: Bearer $(cat token)" |
@@ -56,7 +59,7 @@ spec:
                     # The subnet may have belonged to a Node that was deleted.
                     ip route del "$subnet" scope global 2>/dev/null
                     grep -qs "$subnet" /cni/10-lab.conflist && continue
-                    jq -n --arg subnet "$subnet" '{cniVersion: "1.0.0", name: "lab", plugins: [{type: "bridge", bridge: "cni0",
+                    jq -n --arg subnet "$subnet" '{cniVersion: "1.0.0", name: "lab", plugins: [{type: "host-routes", bridge: "cni0",
                       isDefaultGateway: true, hairpinMode: true, ipam: {type: "host-local", subnet: $subnet}}]}' >/cni/new
                     mv /cni/new /cni/10-lab.conflist
                   done

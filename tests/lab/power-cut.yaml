@@ -7,7 +7,7 @@ spec:
     version: v1.34.3
     endpoint: "192.0.2.11:6443"
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - name: cp
       role: control-plane

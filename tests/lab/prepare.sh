@@ -21,6 +21,7 @@
 # The tools are:
 #
 #   grpcurl/          a gRPC client that is independent of Muster
+#   helm/             Helm 3 and 4, as 3/helm and 4/helm
 #   seaweedfs/        an S3 server, which s3.sh runs
 #
 # Kubernetes comes from conda-forge, verified by prepare/conda-forge.sha256, and etcd from Debian.
@@ -98,6 +99,15 @@ build_grpcurl() {
   from_conda_forge "$PWD/conda" grpcurl=1.9.3
   mv "$(find conda -path '*/bin/grpcurl' -type f)" grpcurl
   rm -r conda
+}
+
+build_helm() {
+  local version
+  for version in 3.19.0 4.2.0; do
+    from_conda_forge "$PWD/conda" kubernetes-helm="$version"
+    install -D "$(find conda -path '*/bin/helm' -type f)" "${version%%.*}/helm"
+    rm -r conda
+  done
 }
 
 build_seaweedfs() {
@@ -232,6 +242,9 @@ build_root() {
   rm -r etc var
   cp -a "$LAB"/debian/{etc,var} .
   cp -r "$PARTS/root/." .
+  # As upstream's package kubernetes-cni does.
+  mkdir -p opt/cni/bin
+  ln usr/lib/cni/{bridge,host-local,loopback,portmap} opt/cni/bin/
   cat "$LAB/tls/registry.crt" >>etc/ssl/certs/ca-certificates.crt
   sed -i "s|SANDBOX_IMAGE|$(grep /pause: "$LAB/$VERSION/images/names")|" etc/containerd/config.toml
   dpkg --root=. --log=/dev/null --force-unsafe-io --install "$LAB/$VERSION"/apt/*.deb
@@ -254,7 +267,7 @@ build_plain() {
   cp -a "$LAB/$VERSION"/root/{etc,var} .
   chroot . systemctl disable kubelet containerd
   chroot . dpkg --purge --force-hold kubeadm kubelet kubectl containerd runc containernetworking-plugins iptables conntrack ethtool socat curl
-  rm -rf etc/{containerd,cni,kubernetes} etc/sysctl.d/kubernetes.conf usr/bin/crictl
+  rm -rf opt/cni etc/{containerd,cni,kubernetes} etc/sysctl.d/kubernetes.conf usr/bin/crictl
   : >etc/apt/sources.list
 }
 
@@ -277,7 +290,7 @@ flock 9
 command -v micromamba >/dev/null || HOST_PACKAGES+=(python3-venv)
 install_packages "${HOST_PACKAGES[@]}"
 if [ -n "$TOOL" ]; then
-  for name; do is_among "$name" grpcurl seaweedfs || usage; stage "$name" "build_$name"; done
+  for name; do is_among "$name" grpcurl helm seaweedfs || usage; stage "$name" "build_$name"; done
   exit
 fi
 stage debian build_debian "$RELEASE" "$MACHINE_PACKAGES"

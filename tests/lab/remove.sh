@@ -124,7 +124,7 @@ metadata: { name: lab }
 spec:
   kubernetes: { version: $KUBERNETES, virtualIP: $VIRTUAL_IP, podSubnet: 10.244.0.0/16 }
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: cp, role: control-plane, nodes: [{ name: n1 }, { name: n2 }, { name: n3 }] }
     - { name: worker, role: worker, nodes: [{ name: n4 }] }

@@ -8,7 +8,7 @@ spec:
     endpoint: "192.0.2.1:6443"
   keyAlgorithm: ECDSA-P256
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - name: cp
       role: control-plane

@@ -50,7 +50,9 @@ restore_fleet() { # CONTROL-PLANE… WORKER
   muster server init --restore "$WORK/fleet.muster" --key-file "$WORK/backup.key"
   for name; do retry 240 pending_id "$name"; done
   muster node approve --returned --yes
-  for name in "${@:1:$#-1}"; do muster node approve "$(pending_id "$name")" --cluster lab --pool cp --name "$name" --replace --yes; done
+  for name in "${@:1:$#-1}"; do
+    is_among "$name" "${WORKERS[@]:-}" || muster node approve "$(pending_id "$name")" --cluster lab --pool cp --name "$name" --replace --yes
+  done
   check_eventually 120 "Muster observes etcd" True/QuorumAvailable condition EtcdQuorum
   check_eventually 60 "all agents are connected" $# connected_agents
 }

@@ -7,7 +7,7 @@ spec:
     version: v1.34.3
     virtualIP: 192.0.2.100
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: cp, role: control-plane }
     - { name: worker, role: worker }

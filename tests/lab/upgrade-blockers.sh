@@ -6,7 +6,7 @@
 #   unknown-minor  A minor version that Muster does not know needs --allow-unknown-version.
 #   no-space       etcd has raised the NOSPACE alarm. The plan and the status name it, and a snapshot still works.
 #   local-changes  OIDC, audit and encryption flags and kubelet settings were added by hand. The printed lines keep them.
-#   addons         CoreDNS and kube-proxy were changed by hand. The plan names the fields, and a patch keeps those of CoreDNS.
+#   addons         CoreDNS and kube-proxy were changed by hand. That is drift, until an add-on declares the changes.
 #   webhook        An admission webhook rejects all Pods. The control plane is not touched.
 #   upgrade        The upgrade succeeds, and keeps the settings of `local-changes` and `addons`.
 set -euo pipefail
@@ -118,13 +118,23 @@ test_addons() {
   check "scaling and restarts are not reported" "$(grep -c discards "$WORK/output")" 0
   kubectl -n kube-system patch deployment coredns --patch "$memory"
   kubectl -n kube-system patch daemonset kube-proxy --patch '{"spec": {"revisionHistoryLimit": 3}}'
+  kubectl -n kube-system label deployment coredns team=network
+  kubectl -n kube-system annotate service kube-dns owner=network
+  kubectl patch clusterrole system:coredns --type json --patch '[{"op": "add", "path": "/rules/0/verbs/-", "value": "get"}]'
   kubectl -n kube-system rollout status deployment coredns --timeout 3m
-  check_plan_passes
-  check_output 'containers\[coredns\]\.resources' corednsdeployment 'spec\.revisionHistoryLimit'
-  echo "$memory" >"$WORK/coredns.json"
-  edit_spec 'file("/etc/kubernetes/patches/corednsdeployment.json"; "coredns.json")
-    | .kubeadm.init.patches.directory = "/etc/kubernetes/patches"'
+  check_eventually 60 "the changes are drift" True/LocalChanges condition Drifted
+  check_fails "they block the upgrade" upgrade --dry-run
+  check_output 'containers\[coredns\]\.resources' 'spec\.revisionHistoryLimit' 'Declare them in an add-on' \
+    'metadata\.labels\.team' 'Service/kube-dns\.metadata\.annotations\.owner' 'ClusterRole/system:coredns\.rules'
+  kubectl -n kube-system patch deployment coredns --patch '{"spec": {"minReadySeconds": 1}}'
+  node exec n1 kubeadm upgrade node phase addon all
+  check_eventually 60 "the command that the status advises discards them" "" condition Drifted
+  kubectl -n kube-system patch deployment coredns --patch "$memory"
+  jq '. + { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "coredns" } }' <<<"$memory" >"$WORK/coredns.json"
+  echo '{ apiVersion: apps/v1, kind: DaemonSet, metadata: { name: kube-proxy }, spec: { revisionHistoryLimit: 3 } }' >"$WORK/proxy.yaml"
+  edit_spec '.addons += [{ name: "settings", namespace: "kube-system", files: ["coredns.json", "proxy.yaml"] }]'
   roll_out
+  check_plan_passes
 }
 
 test_webhook() {
@@ -170,10 +180,9 @@ test_upgrade() {
     check "the worker's old configuration is kept" "$(has_previous_file n2 'maxPods: 250')" yes
   fi
   if is_selected addons; then
-    check "CoreDNS keeps its replicas and its patch" \
+    check "CoreDNS keeps its replicas and its limit" \
       "$(kubectl -n kube-system get deployment coredns -o 'jsonpath={.spec.replicas} {..limits.memory}')" "3 1Gi"
-    check "kube-proxy has lost its change, as the plan said" \
-      "$(kubectl -n kube-system get daemonset kube-proxy -o 'jsonpath={.spec.revisionHistoryLimit}')" 10
+    check "kube-proxy keeps its setting" "$(kubectl -n kube-system get daemonset kube-proxy -o 'jsonpath={.spec.revisionHistoryLimit}')" 3
   fi
   check_no_drift
 }

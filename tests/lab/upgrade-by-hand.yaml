@@ -9,7 +9,7 @@ spec:
     csrApproval: muster
     clusterInfo: closed
   admission: bound
-  manifests: [service-proxy.yaml, network-plugin.yaml]
+  addons: [{ name: service-proxy, files: [service-proxy.yaml] }, { name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - name: cp
       role: control-plane

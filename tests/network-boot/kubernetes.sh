@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # Sourced by image.sh, which provides OUT, ROOT, BASE and the kernel. Adds the Kubernetes binaries and a root that supports pivot_root.
-mkdir -p "$ROOT/usr/lib/cni" "$ROOT"/etc/{containerd,kubernetes/manifests} "$ROOT/boot"
+mkdir -p "$ROOT/opt/cni/bin" "$ROOT"/etc/{containerd,kubernetes/manifests} "$ROOT/boot"
 cp "$BASE"/usr/bin/{containerd,containerd-shim-runc-v2,ctr,kubeadm,kubelet,kubectl} "$ROOT/usr/bin/"
 cp -L "$BASE/usr/sbin/runc" "$ROOT/usr/sbin/"
-cp "$BASE"/usr/lib/cni/{bridge,host-local,loopback,portmap} "$ROOT/usr/lib/cni/"
+cp "$BASE"/usr/lib/cni/{bridge,host-local,loopback,portmap} "$ROOT/opt/cni/bin/"
 cp "$BASE/etc/containerd/config.toml" "$ROOT/etc/containerd/"
 cp "$BASE/etc/ssl/certs/ca-certificates.crt" "$ROOT/etc/ssl/certs/" # includes the CA of the lab's registry
 cp "$OUT"/kernel/boot/config-* "$ROOT/boot/" # kubeadm reads the kernel configuration

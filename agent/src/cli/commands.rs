@@ -153,7 +153,7 @@ pub(super) async fn preflight(dirs: &DirectoryArgs, output: OutputFormat) -> Exi
     if output == OutputFormat::Json {
         print_json(&report);
     } else {
-        print_rows(&report.rows());
+        print_rows(&report.clone().displayed().rows());
     }
     if report.passes() {
         return ExitCode::SUCCESS;

@@ -22,7 +22,12 @@ impl Kubeadm {
         if !(is_concurrent || (kind == JobKind::Reboot && outcome == JobResult::Stopped)) {
             virtual_ip::resume(host);
         }
-        outcome
+        match outcome {
+            JobResult::Failed(failure) if !kind.is_read_only() => {
+                JobResult::Failed(Box::pin(self.explain(failure)).await)
+            }
+            other => other,
+        }
     }
 
     async fn dispatch(&self, job: Job, reporter: &JobReporter) -> JobResult {
@@ -42,6 +47,7 @@ impl Kubeadm {
             JobKind::InstallOs => Box::pin(os_install::run(self, &job, reporter)).await,
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
+            JobKind::ReissueKubeletCertificate => Box::pin(self.reissue_kubelet_certificate(&job, reporter)).await,
             JobKind::TakeSnapshot => {
                 etcd_backup::take(etcd_backup::Source::Host(self.host.as_ref()), &job, reporter).await
             }
@@ -57,6 +63,7 @@ impl Kubeadm {
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
             JobKind::InstallSoftware
             | JobKind::CheckUpdate
+            | JobKind::ImportImages
             | JobKind::PrepareImages
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd

@@ -87,10 +87,32 @@ impl Kubeadm {
         if kubelet_certificate::expired(host).is_some() {
             return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
         }
+        self.load_kubelet_certificate(reporter).await;
+        Ok(())
+    }
+
+    /// Replaces the kubelet's client certificate with one that a server signs. It does not wait for the
+    /// Node, because the control plane may be renewing its own certificates.
+    pub(crate) async fn reissue_kubelet_certificate(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        if let Err(diagnosis) = self.request_kubelet_certificate(job, reporter).await {
+            return failed(diagnosis.cause, diagnosis.message);
+        }
+        let JobArgument::Text(endpoint) = &job.argument else { return JobResult::Failed(job.wrong_argument()) };
+        if let Err(error) = kubelet_certificate::repair_other_files(self.host.as_ref(), endpoint) {
+            return failed(Cause::FilesNotWritten, format!("cannot repair the kubelet's files: {error}"));
+        }
+        self.load_kubelet_certificate(reporter).await;
+        reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
+        if kubelet_certificate::expired(self.host.as_ref()).is_some() {
+            return failed(Cause::KubeletUnhealthy, "by this machine's clock, the new certificate has expired too");
+        }
+        JobResult::Succeeded(done("the kubelet has a new client certificate".to_owned()))
+    }
+
+    async fn load_kubelet_certificate(&self, reporter: &JobReporter) {
         // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
         reporter.line("$ systemctl restart kubelet".to_owned());
-        commands::first_line(host, "systemctl", &["restart", "kubelet"]).await;
-        Ok(())
+        commands::first_line(self.host.as_ref(), "systemctl", &["restart", "kubelet"]).await;
     }
 }
 

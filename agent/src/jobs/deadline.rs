@@ -93,12 +93,14 @@ impl<'a> Deadline<'a> {
         job: impl Future<Output = JobResult> + Unpin,
     ) -> JobResult {
         match self.kind {
-            JobKind::Inspect | JobKind::CheckVirtualIp => {
+            JobKind::Inspect | JobKind::CheckVirtualIp | JobKind::ReissueKubeletCertificate => {
                 timeout_at(self.at(), job).await.unwrap_or_else(|_| self.failure_in_phase())
             }
-            JobKind::CheckUpdate | JobKind::PrepareImages | JobKind::PrepareUpdate | JobKind::PrepareRestore => {
-                self.cancel(stop, job).await
-            }
+            JobKind::CheckUpdate
+            | JobKind::ImportImages
+            | JobKind::PrepareImages
+            | JobKind::PrepareUpdate
+            | JobKind::PrepareRestore => self.cancel(stop, job).await,
             _ => job.await,
         }
     }

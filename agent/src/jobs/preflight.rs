@@ -3,20 +3,24 @@
 mod changes;
 mod checks;
 mod inspect;
+mod joined;
 mod kubeadm_checks;
 mod machine;
 pub(super) mod network;
+mod pod_network;
 mod reachability;
 mod runtime;
 mod system;
 
+use muster_cluster::facts::WAS_RESET;
+
+use crate::clients::api;
 use crate::host::commands::{cached_output, mk_call, version_line};
 use crate::host::{Host, manifests};
-use crate::jobs::kubeadm::{
-    Kubeadm, Scrubber, ca_bundles, certificates, change_detection, existing_node, kubelet_certificate, logs,
-};
+use crate::jobs::kubeadm::{Kubeadm, Scrubber, ca_bundles, change_detection, existing_node, hints, logs};
 use crate::jobs::{reboot, virtual_ip};
 use crate::preflight::{Finding, JoinProgress, NOT_CHECKED, Preflight, Requirements, kubelet_down};
+use crate::report::{Failure, MESSAGE_BYTES_MAX, clip};
 
 /// The default ports of the control plane and the kubelet.
 const PORTS: &[u16] = &[2379, 2380, 6443, 10250, 10257, 10259];
@@ -29,12 +33,43 @@ impl Kubeadm {
     pub(crate) async fn kubelet_finding(&self) -> Option<Finding> {
         let mut down = self.is_kubelet_down().await.then(kubelet_down)?;
         down.message += &logs::last_kubelet_error(self.host.as_ref()).await;
-        Some(down)
+        Some(
+            hints::hint_for_message(&down.message)
+                .map_or_else(|| down.clone(), |fix| Finding::warning(&down.check, &down.message, fix)),
+        )
+    }
+
+    /// Returns a joined node's CRI socket, and the findings that can change without a change to kubeadm's files.
+    async fn check_host(&self) -> (String, Vec<Finding>) {
+        let (host, requirements) = (self.host.as_ref(), self.requirements().unwrap_or_default());
+        let mut report = Preflight { swap_on: is_swap_on(host), ..Preflight::default() };
+        runtime::inspect(host, &requirements, &mut report).await;
+        let findings = Box::pin(joined::findings(host, &requirements, &report)).await;
+        (report.cri_socket, findings)
+    }
+
+    /// Checks whether a joined node's last report no longer describes its operating system.
+    pub(crate) async fn has_host_changed(&self) -> bool {
+        let reported = self.checking.lock().await;
+        self.is_member() && *reported != Box::pin(self.check_host()).await
+    }
+
+    /// Adds the checks that a joined node fails to the error of its job, which they may have caused.
+    pub(crate) async fn explain(&self, mut failure: Failure) -> Failure {
+        if !self.host.exists(api::KUBELET) {
+            return failure;
+        }
+        let findings = Box::pin(self.check_host()).await.1;
+        let causes: String =
+            findings.iter().map(|it| format!("; the check {} fails: {}", it.check, it.parts().0)).collect();
+        let causes = clip(&causes, MESSAGE_BYTES_MAX / 3);
+        failure.message = clip(&failure.message, MESSAGE_BYTES_MAX - causes.len()) + &causes;
+        failure
     }
 
     /// Runs the preflight checks and returns the report.
     pub async fn preflight(&self, progress: JoinProgress) -> Preflight {
-        let _guard = self.checking.lock().await;
+        let mut reported = self.checking.lock().await;
         let host = self.host.as_ref();
         let received = self.requirements();
         let requirements = received.clone().unwrap_or_default();
@@ -50,11 +85,11 @@ impl Kubeadm {
             kubelet_version: last_word(&kubelet),
             kubectl_version: last_word(&kubectl),
             kernel: read(host, "/proc/sys/kernel/osrelease"),
-            // The first line is the header.
-            swap_on: read(host, "/proc/swaps").lines().count() > 1,
+            swap_on: is_swap_on(host),
             ports_in_use: PORTS.iter().copied().chain(own_port).filter(|port| host.port_in_use(*port)).collect(),
             leftovers: self.traces(),
             joined: progress.joined && self.is_member(),
+            image_archives: change_detection::imported_archives(host),
             join_phases: join_phases(&join_help),
             ..Preflight::default()
         };
@@ -72,8 +107,11 @@ impl Kubeadm {
         if report.joined {
             self.control_plane().add_to(&mut report);
         }
-        report.findings.extend(joined_node_findings(host, &report));
         if report.joined {
+            // The kubelet may be configured for swap.
+            report.findings.retain(|finding| finding.check != "Swap");
+            *reported = (report.cri_socket.clone(), Box::pin(joined::findings(host, &requirements, &report)).await);
+            report.findings.extend(reported.1.iter().cloned().chain(manifest_copy_finding(&report)));
             report.sandbox_image =
                 Box::pin(machine::sandbox_image(host, &requirements, &report)).await.unwrap_or_default();
             report.api_server_version = change_detection::api_server_version(host);
@@ -103,6 +141,17 @@ pub(crate) async fn unreachable_registry(host: &dyn Host, image_repository: &str
     runtime::inspect(host, &requirements, &mut report).await;
     let mut messages = machine::network_findings(host, &requirements, &report).await.into_iter().map(|it| it.message);
     messages.find(|message| message.contains("/kube-proxy:"))
+}
+
+/// Returns a message for each unreachable registry of those `images` that the container runtime lacks.
+pub(crate) async fn unreachable_registries(host: &dyn Host, images: &[String]) -> Vec<String> {
+    let (requirements, mut report) = (Requirements::default(), Preflight::default());
+    runtime::inspect(host, &requirements, &mut report).await;
+    let mut checks = checks::Checks { host, requirements: &requirements, report: &report, findings: Vec::new() };
+    let targets =
+        checks.registries_of(images.iter().map(|image| (image.clone(), "add the image to the bundle")).collect()).await;
+    checks.connect(targets).await;
+    checks.findings.into_iter().map(|finding| finding.message).collect()
 }
 
 /// Adds the findings of the checks that apply only before a join has begun.
@@ -228,7 +277,7 @@ fn findings(report: &Preflight, progress: JoinProgress, has: impl Fn(&str) -> bo
     find(!report.leftovers.is_empty() && is_unjoined, "Leftovers", true, &leftovers);
     find(
         progress.joined && !report.joined,
-        "WasReset",
+        WAS_RESET,
         true,
         "this machine was reset after it joined: remove its node with `muster node remove`, then approve the \
          machine to rejoin it",
@@ -241,44 +290,16 @@ fn holds_etcd(host: &dyn Host) -> bool {
     host.exists("/etc/kubernetes/manifests/etcd.yaml") || host.is_nonempty_dir("/var/lib/etcd/member")
 }
 
-/// Returns preflight findings for a joined node: an invalid or expired kubelet certificate, and
-/// duplicate static Pod manifests.
-fn joined_node_findings(host: &dyn Host, report: &Preflight) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    if report.joined && kubelet_certificate::is_broken(host) {
-        let advice = if holds_etcd(host) {
-            "it is a control plane: give it a new kubelet.conf, as described in docs/clusters/replace-control-plane.md"
-        } else {
-            "remove its node with `muster node remove`, then approve the \
-             machine to rejoin it"
-        };
-        let message = format!(
-            "its kubelet's certificate is empty or half written, as after a power cut, and the kubelet can't start: {advice}"
-        );
-        findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
-    }
-    if report.joined && kubelet_certificate::expired(host).is_some() {
-        let advice = match (report.certificates.is_empty(), certificates::can_sign(host, certificates::CA)) {
-            (false, true) => "Muster renews it with the other certificates of this control plane",
-            (false, false) => "give it a new kubelet.conf, as described in docs/clusters/certificates.md",
-            (true, _) => {
-                "remove its node with `muster node remove`, then approve \
-                 the machine to rejoin it"
-            }
-        };
-        let message = format!("its kubelet's certificate has expired, for example after a long shutdown: {advice}");
-        findings.push(Finding { check: "KubeletCertificate".to_owned(), message, fatal: true });
-    }
-    let copies = manifests::copies(&report.leftovers);
-    if report.joined && !copies.is_empty() {
-        let message = format!(
-            "{} duplicates a kubeadm static Pod, and the kubelet may run it instead of kubeadm's manifest: move it \
-             to another directory",
-            copies.join(", ")
-        );
-        findings.push(Finding { check: "ManifestCopy".to_owned(), message, fatal: false });
-    }
-    findings
+fn manifest_copy_finding(report: &Preflight) -> Option<Finding> {
+    let copies = manifests::copies(&report.leftovers).join(", ");
+    let seen =
+        format!("{copies} duplicates a kubeadm static Pod, and the kubelet may run it instead of kubeadm's manifest");
+    (!copies.is_empty()).then(|| Finding::warning("ManifestCopy", &seen, "move it to another directory"))
+}
+
+fn is_swap_on(host: &dyn Host) -> bool {
+    // The first line is the header.
+    read(host, "/proc/swaps").lines().count() > 1
 }
 
 /// Parses the names of the top-level phases from the output of `kubeadm join --help`.

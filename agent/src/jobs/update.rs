@@ -167,7 +167,10 @@ impl Kubeadm {
         if job.kind == JobKind::CheckUpdate {
             return Box::pin(upgrade.check_update()).await.map_or_else(|outcome| outcome, JobResult::Succeeded);
         }
-        let outcome = Box::pin(upgrade.execute()).await;
+        let outcome = match job.kind {
+            JobKind::ImportImages => Box::pin(upgrade.import_images()).await,
+            _ => Box::pin(upgrade.execute()).await,
+        };
         if job.kind == JobKind::InstallSoftware {
             // The server would otherwise evaluate a preflight report from before the installation.
             if outcome.is_ok() {

@@ -138,7 +138,8 @@ impl Session {
         let (executor, reporter) = (self.agent.executor.clone(), JobReporter::new(key, self.job_events.0.clone()));
         let has_snapshot = matches!(kind, JobKind::TakeSnapshot | JobKind::PrepareRestore | JobKind::Restore);
         let reporter = reporter.with_upload(has_snapshot.then(|| self.upload()).flatten());
-        let signer = job.payload.needs_kubelet_certificate.then(|| self.upload()).flatten();
+        let needs_signer = job.payload.needs_kubelet_certificate || kind == JobKind::ReissueKubeletCertificate;
+        let signer = needs_signer.then(|| self.upload()).flatten();
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let reporter = reporter.with_file_source(self.file_source());
         let work = async move {

@@ -1,5 +1,5 @@
-//! Monitors a joined machine's kubelet, control plane Pods, Kubernetes binaries and kubeadm files.
-//! When any of them changes, the agent sends a new preflight report.
+//! Monitors a joined machine's kubelet, control plane Pods, Kubernetes binaries, kubeadm files and
+//! operating system. When any of them changes, the agent sends a new preflight report.
 
 use std::time::Duration;
 
@@ -14,6 +14,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// The minimum interval between control plane checks, which read about a dozen files and the
 /// process list.
 const CONTROL_PLANE_CHECK_INTERVAL: Duration = Duration::from_secs(9);
+/// The minimum interval between checks of the operating system, which run `iptables`. While a check
+/// fails, they run as often as those of the control plane, so that a fix shows soon.
+const HOST_CHECK_INTERVAL: Duration = Duration::from_secs(29);
 
 /// The times and results of the latest checks of the kubelet, the control plane and kubeadm's
 /// files.
@@ -22,6 +25,7 @@ pub(super) struct KubeletWatch {
     at: Option<Instant>,
     down: Option<Finding>,
     control_plane_at: Option<Instant>,
+    host_at: Option<Instant>,
     stamp: u64,
     /// The hash of the Kubernetes binaries and kubeadm's files when a change to them was last
     /// reported.
@@ -49,6 +53,22 @@ impl Session {
             }
         }
         self.check_files();
+        self.check_host(now);
+    }
+
+    fn check_host(&mut self, now: Instant) {
+        let interval =
+            if self.preflight.findings.is_empty() { HOST_CHECK_INTERVAL } else { CONTROL_PLANE_CHECK_INTERVAL };
+        if now < *self.kubelet.host_at.get_or_insert(now) + interval {
+            return;
+        }
+        self.kubelet.host_at = Some(now);
+        let (executor, events) = (self.agent.executor.clone(), self.events.0.clone());
+        self.tasks.spawn(async move {
+            if executor.has_host_changed().await {
+                drop(events.send(Event::HostChanged).await);
+            }
+        });
     }
 
     /// Reruns the preflight checks after Kubernetes binaries or kubeadm's files have changed. Waits

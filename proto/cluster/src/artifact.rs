@@ -16,6 +16,9 @@ use crate::{claim, names};
 /// the rest is for a cluster's own images and for large OS images.
 pub const FILE_BYTES_MAX: u64 = 16 << 30;
 
+/// The maximum number of container images that a bundle lists.
+pub const IMAGES_MAX: usize = 512;
+
 /// The name of a bundle archive's first entry, which holds its [`Artifact`] as JSON. The archive is an
 /// uncompressed tar file, and its other entries are the artifact's files.
 pub const INDEX: &str = "index.json";
@@ -120,6 +123,9 @@ pub struct Artifact {
     pub architecture: String,
     /// The files, in archive order.
     pub files: Vec<ArtifactFile>,
+    /// The fully qualified names of the container images that a bundle has for all nodes.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub images: Vec<String>,
 }
 
 /// One file of an [`Artifact`].
@@ -167,6 +173,9 @@ impl Artifact {
         }
         if self.files.len() > expected.len() {
             faults.add("files", format!("must be exactly {}", expected.join(", ")));
+        }
+        if self.images.len() > IMAGES_MAX || self.images.iter().any(|name| name.len() > claim::CLAIM_MAX) {
+            faults.add("images", format!("must be at most {IMAGES_MAX} names of up to {} bytes", claim::CLAIM_MAX));
         }
         for file in self.files.iter().take(expected.len()) {
             let name = claim::word(&file.name);

@@ -39,7 +39,7 @@ impl Faults {
         }
     }
 
-    fn check_unique<'a>(&mut self, field: &str, name: &'a str, seen: &mut BTreeSet<&'a str>, what: &str) {
+    pub(crate) fn check_unique<'a>(&mut self, field: &str, name: &'a str, seen: &mut BTreeSet<&'a str>, what: &str) {
         if !seen.insert(name) {
             self.add(field, format!("duplicate {what} {name:?}"));
         }
@@ -119,6 +119,7 @@ impl ClusterSpec {
         }
         self.check_maintenance(&mut faults);
         self.check_files(&mut faults);
+        crate::addon::check(self.addons.as_deref().unwrap_or_default(), &mut faults);
         for (name, _) in
             self.kubeadm.trees().into_iter().filter(|(_, fields)| !matches!(fields, Value::Null | Value::Object(_)))
         {

@@ -83,6 +83,8 @@ pub enum ClusterCondition {
     /// The cluster's DNS Service has a ready endpoint.
     #[strum(serialize = "DNSReady")]
     DnsReady,
+    /// Every add-on is applied, and its workloads have rolled out. Omitted if the cluster has none.
+    AddonsReady,
     /// A recent etcd snapshot exists.
     SnapshotRecent,
     /// No rollout is pending, and every node reports the current generation of the configuration.
@@ -103,6 +105,7 @@ impl ClusterCondition {
                 | Self::EtcdDataIntact
                 | Self::ApiAccess
                 | Self::VirtualIpReady
+                | Self::AddonsReady
                 | Self::SnapshotRecent
                 | Self::ConfigurationApplied
                 | Self::Drifted

@@ -65,6 +65,16 @@ words! {
         Packages = "packages",
     }
 
+    /// Who maintains an add-on after its installation.
+    #[derive(Default)]
+    AddonMode {
+        /// Muster applies each change of the cluster file, and reports the add-on's health.
+        #[default]
+        Managed = "managed",
+        /// Muster installs the add-on, and then leaves it to another tool, such as Helm or Flux.
+        Bootstrap = "bootstrap",
+    }
+
     /// The way in which machines are admitted to a pool.
     #[derive(Default)]
     Admission {

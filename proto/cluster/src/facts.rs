@@ -33,6 +33,10 @@ pub const FACTS_MAX: u64 = 16 * 1024;
 
 /// The [`Finding::check`] reported when the kubelet is not running on a joined machine.
 pub const KUBELET_DOWN: &str = "KubeletDown";
+/// The [`Finding::check`] reported when a joined machine's kubelet has no valid client certificate.
+pub const KUBELET_CERTIFICATE: &str = "KubeletCertificate";
+/// The [`Finding::check`] reported when a machine has been reset since it joined.
+pub const WAS_RESET: &str = "WasReset";
 /// The [`Finding::check`] reported when a machine was joined to the cluster outside Muster, and its
 /// Node has the approved name and role. Muster can adopt such a machine.
 pub const CLUSTER_MEMBER: &str = "ClusterMember";
@@ -133,6 +137,8 @@ fields! {
         /// The container runtime's sandbox image. Reported only by nodes that have joined, and empty
         /// if it is unknown.
         sandbox_image: String = ("", As("image")),
+        /// The SHA-256 of each image archive that the agent has imported.
+        image_archives: Vec<String> = ("", No),
         /// The kernel release.
         kernel: String = ("Kernel", No),
         /// The machine's clock, in milliseconds since the Unix epoch. The server stores only the
@@ -208,8 +214,30 @@ pub struct Finding {
     pub check: String,
     /// A description of the problem and how to fix it.
     pub message: String,
-    /// Whether the finding blocks the join. Other findings are only displayed.
+    /// Whether the finding blocks the join.
     pub fatal: bool,
+}
+
+impl Finding {
+    const FIX: &str = ". Fix: ";
+
+    /// Creates a finding that blocks nothing, from what the check has seen and how to fix that.
+    #[must_use]
+    pub fn warning(check: &str, seen: &str, fix: &str) -> Self {
+        Self { check: check.to_owned(), message: format!("{seen}{}{fix}", Self::FIX), fatal: false }
+    }
+
+    /// Returns what the check has seen, and the fix if the message has it apart.
+    #[must_use]
+    pub fn parts(&self) -> (&str, Option<&str>) {
+        self.message.split_once(Self::FIX).map_or((&self.message, None), |(seen, fix)| (seen, Some(fix)))
+    }
+
+    /// Describes this finding of the machine `node` for the plan of an operation.
+    #[must_use]
+    pub fn plan_warning(&self, node: &str) -> String {
+        claim::quote(&format!("the check {} fails on {node}", claim::word(&self.check)), &self.message)
+    }
 }
 
 impl Facts {
@@ -289,6 +317,12 @@ impl Preflight {
     #[must_use]
     pub fn clock_offset_ms(agent_unix_ms: u64, now_ms: u64) -> i64 {
         fields::clamp_signed(i64::try_from(i128::from(agent_unix_ms) - i128::from(now_ms)).unwrap_or(i64::MAX))
+    }
+
+    /// Returns the report for display. A joined node's own files and ports are no leftovers.
+    #[must_use]
+    pub fn displayed(self) -> Self {
+        if self.joined { Self { leftovers: Vec::new(), ports_in_use: Vec::new(), ..self } } else { self }
     }
 
     /// Returns whether the report has no fatal findings.

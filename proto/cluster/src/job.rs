@@ -92,6 +92,11 @@ pub enum JobKind {
     /// Does the part of `PrepareUpdate` that cannot wait for a worker's turn: fetches kubeadm and the
     /// images, and runs the checks that need no other new binary.
     PrepareImages,
+    /// Imports the images of a bundle that has changed since the node installed it.
+    ImportImages,
+    /// Replaces the kubelet's expired or damaged client certificate with one that a server signs,
+    /// and the other credential files that keep the kubelet from starting.
+    ReissueKubeletCertificate,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -104,6 +109,7 @@ pub enum JobArgument {
     #[default]
     None,
     /// The argument of a user-requested job. For [`JobKind::Reset`], the user who forces the reset.
+    /// For [`JobKind::ReissueKubeletCertificate`], the control plane endpoint.
     Text(String),
     /// The software and the configuration to check, install or update to.
     Update(Box<Target>),
@@ -209,6 +215,7 @@ impl JobKind {
             Self::Init | Self::JoinPrepare | Self::JoinFinish | Self::JoinWhole | Self::Restore => (JobScope::Join, 30),
             Self::JoinEtcd | Self::JoinWorker => (JobScope::Join, 20),
             Self::Reset | Self::Adopt => (JobScope::Join, 5),
+            Self::ReissueKubeletCertificate => (JobScope::Cluster, 5),
             // Allows several GB over a slow link, and still ends before the next snapshot is due.
             Self::TakeSnapshot => (JobScope::Cluster, 50),
             // The download does not resume, and a user can cancel the restore.
@@ -219,9 +226,11 @@ impl JobKind {
             Self::WaitReady => (JobScope::Join, 24 * 60),
             Self::ReconcileControlPlane => (JobScope::Cluster, 15),
             // Hundreds of machines may each download hundreds of MB from the same source.
-            Self::PrepareImages | Self::PrepareUpdate | Self::InstallSoftware | Self::InstallOs => {
-                (JobScope::Cluster, 60)
-            }
+            Self::PrepareImages
+            | Self::PrepareUpdate
+            | Self::ImportImages
+            | Self::InstallSoftware
+            | Self::InstallOs => (JobScope::Cluster, 60),
             // A user waits for the plan that needs the result.
             Self::CheckUpdate | Self::CheckVirtualIp => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.

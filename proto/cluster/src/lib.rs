@@ -28,6 +28,7 @@
 //! assert_eq!(spec.faults()[0].field, "spec.kubernetes.podSubnet");
 //! ```
 
+pub mod addon;
 pub mod artifact;
 pub mod cause;
 pub mod certificates;
@@ -108,10 +109,11 @@ pub struct ClusterSpec {
     /// reboots may start. If empty, they may start at any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
-    /// The paths of Kubernetes manifests, relative to the cluster file.
-    // Specs are stored unencrypted, so the CLI sends the manifests to the server separately.
+    /// The add-ons, such as the network plugin, in the order in which they are applied. If absent, the
+    /// stored ones are kept.
+    // Specs are stored unencrypted, so the CLI sends the add-ons to the server separately.
     #[serde(skip_serializing)]
-    pub manifests: Option<Vec<String>>,
+    pub addons: Option<Vec<addon::AddonSpec>>,
 }
 
 /// Cluster-wide Kubernetes settings.

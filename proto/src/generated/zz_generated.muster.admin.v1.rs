@@ -917,48 +917,85 @@ pub struct CreateClusterRequest {
     pub request_id: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub spec: ::core::option::Option<super::super::cluster::v1::ClusterSpec>,
-    /// The manifests to apply once the first control plane node is up.
+    /// The add-ons to apply once the first control plane node is up.
     #[prost(message, optional, tag = "3")]
-    pub manifests: ::core::option::Option<ManifestFiles>,
+    pub addons: ::core::option::Option<AddonSources>,
 }
-/// Kubernetes objects that Muster applies to a cluster, such as its network plugin. They may contain
-/// secrets, so they are stored encrypted and never returned by the API.
+/// The add-ons of a cluster: see docs/clusters/add-ons.md. They may contain secrets, so they are
+/// stored encrypted and never returned by the API.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ManifestFiles {
-    /// The files in the order in which they are applied, at most 3 MiB in total.
+pub struct AddonSources {
+    /// The add-ons in the order in which they are applied.
     #[prost(message, repeated, tag = "1")]
-    pub files: ::prost::alloc::vec::Vec<ManifestFile>,
+    pub items: ::prost::alloc::vec::Vec<AddonSource>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct AddonSource {
+    /// A DNS-1123 label that is unique in the cluster.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The namespace of the objects that name none. Empty selects "default".
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Either managed or bootstrap. Empty selects managed.
+    #[prost(string, tag = "3")]
+    pub mode: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "4")]
+    pub files: ::prost::alloc::vec::Vec<AddonFile>,
+    /// Set if `files` are a rendered Helm chart: the SHA-256 of the chart and its values. The server
+    /// compares it instead of the files, in which a chart may generate new keys each time.
+    #[prost(bytes = "vec", tag = "5")]
+    pub chart_sha256: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
-pub struct ManifestFile {
-    /// The file name without its directory, for display.
+pub struct AddonFile {
+    /// The file name, for messages.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// YAML with one or more documents, or JSON.
+    /// YAML with one or more documents, or JSON, compressed with gzip.
+    #[prost(bytes = "vec", tag = "2")]
+    pub gzip: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct FileContent {
+    /// The file's path on the nodes.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub content: ::prost::alloc::string::String,
 }
-/// The status of a cluster's manifests.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ManifestsStatus {
-    /// The file names, in order.
-    #[prost(string, repeated, tag = "1")]
-    pub files: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The total number of Kubernetes objects in the files.
-    #[prost(uint32, tag = "2")]
+pub struct AddonStatus {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Either managed or bootstrap.
+    #[prost(string, tag = "3")]
+    pub mode: ::prost::alloc::string::String,
+    /// The names of the files, or of the chart.
+    #[prost(string, repeated, tag = "4")]
+    pub sources: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The number of the add-on's last change. The add-ons of a cluster share one sequence.
+    #[prost(uint64, tag = "5")]
+    pub revision: u64,
+    /// The number of Kubernetes objects.
+    #[prost(uint32, tag = "6")]
     pub objects: u32,
-    #[prost(enumeration = "manifests_status::State", tag = "3")]
-    pub state: i32,
-    /// The reason why the manifests are waiting or have failed.
-    #[prost(string, tag = "4")]
+    #[prost(enumeration = "addon_status::Phase", tag = "7")]
+    pub phase: i32,
+    /// The reason why the add-on is not ready. It may quote the cluster.
+    #[prost(string, tag = "8")]
     pub message: ::prost::alloc::string::String,
-    /// The time of the last state change.
-    #[prost(message, optional, tag = "5")]
+    /// The time of the last change of the phase.
+    #[prost(message, optional, tag = "9")]
     pub since: ::core::option::Option<crate::Timestamp>,
 }
-/// Nested message and enum types in `ManifestsStatus`.
-pub mod manifests_status {
+/// Nested message and enum types in `AddonStatus`.
+pub mod addon_status {
     #[derive(
         Clone,
         Copy,
@@ -971,15 +1008,21 @@ pub mod manifests_status {
         ::prost::Enumeration
     )]
     #[repr(i32)]
-    pub enum State {
+    pub enum Phase {
         Unspecified = 0,
-        /// The current manifests have not been applied yet.
-        Waiting = 1,
-        Applied = 2,
-        /// The last attempt failed and will be retried.
-        Failed = 3,
+        /// The current revision has not been applied yet.
+        Pending = 1,
+        /// The API server has refused an object. Muster retries.
+        Failed = 2,
+        /// The revision is applied, and its workloads are rolling out.
+        Progressing = 3,
+        /// The revision is applied, and a container or a Job fails.
+        Degraded = 4,
+        Ready = 5,
+        /// A bootstrap add-on was ready once, so Muster neither changes nor checks it.
+        HandedOver = 6,
     }
-    impl State {
+    impl Phase {
         /// String value of the enum field names used in the ProtoBuf definition.
         ///
         /// The values are not transformed in any way and thus are considered stable
@@ -987,18 +1030,24 @@ pub mod manifests_status {
         pub fn as_str_name(&self) -> &'static str {
             match self {
                 Self::Unspecified => "Unspecified",
-                Self::Waiting => "Waiting",
-                Self::Applied => "Applied",
+                Self::Pending => "Pending",
                 Self::Failed => "Failed",
+                Self::Progressing => "Progressing",
+                Self::Degraded => "Degraded",
+                Self::Ready => "Ready",
+                Self::HandedOver => "HandedOver",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
         pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
             match value {
                 "Unspecified" => Some(Self::Unspecified),
-                "Waiting" => Some(Self::Waiting),
-                "Applied" => Some(Self::Applied),
+                "Pending" => Some(Self::Pending),
                 "Failed" => Some(Self::Failed),
+                "Progressing" => Some(Self::Progressing),
+                "Degraded" => Some(Self::Degraded),
+                "Ready" => Some(Self::Ready),
+                "HandedOver" => Some(Self::HandedOver),
                 _ => None,
             }
         }
@@ -1156,21 +1205,21 @@ pub struct ApplyClusterRequest {
     /// Replace any live tokens of these nodes. By default, existing tokens are kept.
     #[prost(bool, tag = "6")]
     pub replace_tokens: bool,
-    /// Allow disruptive changes: restarts, evictions, and the removal of a pool that has live tokens.
-    /// Otherwise the request fails with the reason NeedsForce.
+    /// Allow disruptive changes: restarts, evictions, the deletion of an add-on's objects, and the removal
+    /// of a pool that has live tokens. Otherwise the request fails with the reason NeedsForce.
     #[prost(bool, tag = "7")]
     pub force: bool,
-    /// The manifests that replace the cluster's current ones. If absent, the current ones are kept. If
-    /// present without files, Muster stops managing them but deletes nothing from the cluster.
+    /// The add-ons that replace the cluster's current ones. If absent, the current ones are kept. The
+    /// objects of an add-on that is no longer listed stay in the cluster.
     #[prost(message, optional, tag = "20")]
-    pub manifests: ::core::option::Option<ManifestFiles>,
+    pub addons: ::core::option::Option<AddonSources>,
     /// Accept changes to immutable kubeadm fields, because the caller has already applied them to the
     /// running cluster by hand. Otherwise such changes are rejected.
     #[prost(bool, tag = "70")]
     pub already_applied: bool,
-    /// The content of each entry in the spec's `files`. `name` is the entry's path on the nodes.
+    /// The content of each entry in the spec's `files`.
     #[prost(message, repeated, tag = "71")]
-    pub files: ::prost::alloc::vec::Vec<ManifestFile>,
+    pub files: ::prost::alloc::vec::Vec<FileContent>,
     /// If the spec has a newer Kubernetes version, the versions to upgrade through, ending with that
     /// one. If empty, machines upgrade directly, from their own packages.
     #[prost(message, repeated, tag = "72")]
@@ -1331,9 +1380,9 @@ pub struct Cluster {
     pub spec_with_local_changes: ::core::option::Option<
         super::super::cluster::v1::ClusterSpec,
     >,
-    /// The status of the cluster's manifests. Absent if it has none.
-    #[prost(message, optional, tag = "50")]
-    pub manifests: ::core::option::Option<ManifestsStatus>,
+    /// The cluster's add-ons, in the order in which they are applied.
+    #[prost(message, repeated, tag = "50")]
+    pub addons: ::prost::alloc::vec::Vec<AddonStatus>,
     /// Whether IssueClusterCertificate is available, which requires a running cluster whose CA key
     /// Muster holds.
     #[prost(bool, tag = "51")]
@@ -1357,7 +1406,7 @@ pub struct Cluster {
     /// The running restore from an etcd snapshot, or else the last one.
     #[prost(message, optional, tag = "170")]
     pub restore: ::core::option::Option<ClusterRestore>,
-    /// An opaque version of the spec, files and manifests, for ApplyClusterRequest.resource_version.
+    /// An opaque version of the spec, files and add-ons, for ApplyClusterRequest.resource_version.
     /// Changes of the status do not affect it.
     #[prost(string, tag = "171")]
     pub resource_version: ::prost::alloc::string::String,
@@ -9482,7 +9531,7 @@ pub struct Verdict {
     >,
 }
 /// A problem with its cause and fix. The text may come from machines, so escape it for display.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Problem {
     #[prost(enumeration = "problem::Kind", tag = "1")]
     pub kind: i32,
@@ -9500,12 +9549,18 @@ pub struct Problem {
     /// The cause, as far as it is known.
     #[prost(string, tag = "6")]
     pub reason: ::prost::alloc::string::String,
-    /// The suggested fix: which command to run, and where.
-    #[prost(string, tag = "7")]
-    pub next: ::prost::alloc::string::String,
+    /// The steps of the suggested fix, in order. Later steps may be alternatives.
+    #[prost(message, repeated, tag = "7")]
+    pub fix: ::prost::alloc::vec::Vec<FixStep>,
     /// The IDs of the affected machines. Empty for server and cluster problems.
     #[prost(string, repeated, tag = "8")]
     pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// What the problem breaks or endangers, including the unhealthy conditions that it causes.
+    #[prost(string, repeated, tag = "9")]
+    pub effects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The name of the machine's check that this problem reports, if any.
+    #[prost(string, optional, tag = "10")]
+    pub check: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `Problem`.
 pub mod problem {
@@ -9543,8 +9598,8 @@ pub mod problem {
         /// A static Pod on a control plane node is stopped or not ready. The cluster's conditions do
         /// not show the failure yet.
         ControlPlaneDown = 90,
-        /// A cluster's manifests could not be applied.
-        ManifestsFailed = 100,
+        /// An add-on could not be applied, or its workloads do not roll out.
+        AddonNotReady = 100,
         /// Several machines of one pool are disconnected.
         PoolDisconnected = 110,
         /// A machine stopped responding, probably because it lost power or network.
@@ -9559,6 +9614,8 @@ pub mod problem {
         Disconnection = 160,
         /// The Node of a joined machine was deleted.
         NodeMissing = 170,
+        /// A machine fails a check of its operating system, container runtime, network or kubelet.
+        CheckFailing = 175,
         /// A machine's agent is running, but its kubelet is not.
         KubeletDown = 180,
         /// A joined machine is no longer Ready.
@@ -9599,8 +9656,12 @@ pub mod problem {
         Adoption = 350,
         /// Diskless workers are rejoining automatically.
         Rejoining = 360,
-        /// A cluster's certificates are still valid but will need attention.
+        /// Certificates are still valid but will need attention.
         CertificatesExpiring = 370,
+        /// Muster's client certificate for an imported cluster expires soon, or has expired.
+        CredentialsExpiring = 380,
+        /// A network has reached its limit of machines that wait for approval.
+        ApprovalQueueFull = 390,
     }
     impl Kind {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -9619,7 +9680,7 @@ pub mod problem {
                 Self::SafetyPause => "SafetyPause",
                 Self::ClusterUnhealthy => "ClusterUnhealthy",
                 Self::ControlPlaneDown => "ControlPlaneDown",
-                Self::ManifestsFailed => "ManifestsFailed",
+                Self::AddonNotReady => "AddonNotReady",
                 Self::PoolDisconnected => "PoolDisconnected",
                 Self::Silent => "Silent",
                 Self::AgentCrashed => "AgentCrashed",
@@ -9627,6 +9688,7 @@ pub mod problem {
                 Self::Rebooting => "Rebooting",
                 Self::Disconnection => "Disconnection",
                 Self::NodeMissing => "NodeMissing",
+                Self::CheckFailing => "CheckFailing",
                 Self::KubeletDown => "KubeletDown",
                 Self::NotReady => "NotReady",
                 Self::NoNetworkPlugin => "NoNetworkPlugin",
@@ -9647,6 +9709,8 @@ pub mod problem {
                 Self::Adoption => "Adoption",
                 Self::Rejoining => "Rejoining",
                 Self::CertificatesExpiring => "CertificatesExpiring",
+                Self::CredentialsExpiring => "CredentialsExpiring",
+                Self::ApprovalQueueFull => "ApprovalQueueFull",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -9662,7 +9726,7 @@ pub mod problem {
                 "SafetyPause" => Some(Self::SafetyPause),
                 "ClusterUnhealthy" => Some(Self::ClusterUnhealthy),
                 "ControlPlaneDown" => Some(Self::ControlPlaneDown),
-                "ManifestsFailed" => Some(Self::ManifestsFailed),
+                "AddonNotReady" => Some(Self::AddonNotReady),
                 "PoolDisconnected" => Some(Self::PoolDisconnected),
                 "Silent" => Some(Self::Silent),
                 "AgentCrashed" => Some(Self::AgentCrashed),
@@ -9670,6 +9734,7 @@ pub mod problem {
                 "Rebooting" => Some(Self::Rebooting),
                 "Disconnection" => Some(Self::Disconnection),
                 "NodeMissing" => Some(Self::NodeMissing),
+                "CheckFailing" => Some(Self::CheckFailing),
                 "KubeletDown" => Some(Self::KubeletDown),
                 "NotReady" => Some(Self::NotReady),
                 "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
@@ -9690,6 +9755,8 @@ pub mod problem {
                 "Adoption" => Some(Self::Adoption),
                 "Rejoining" => Some(Self::Rejoining),
                 "CertificatesExpiring" => Some(Self::CertificatesExpiring),
+                "CredentialsExpiring" => Some(Self::CredentialsExpiring),
+                "ApprovalQueueFull" => Some(Self::ApprovalQueueFull),
                 _ => None,
             }
         }
@@ -9736,6 +9803,16 @@ pub mod problem {
             }
         }
     }
+}
+/// One step of a problem's fix.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FixStep {
+    /// What to do, or when and where to run the commands. May be empty if there are commands.
+    #[prost(string, tag = "1")]
+    pub text: ::prost::alloc::string::String,
+    /// Shell commands, with placeholders in upper case. They never contain free text from a machine.
+    #[prost(string, repeated, tag = "2")]
+    pub commands: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The state of the backups that the leader writes to a directory or to S3.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -11655,6 +11732,9 @@ pub struct Artifact {
     /// The number of servers that should have the files.
     #[prost(uint32, tag = "8")]
     pub desired_servers: u32,
+    /// The fully qualified names of the container images that a bundle has for all nodes.
+    #[prost(string, repeated, tag = "9")]
+    pub images: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Nested message and enum types in `Artifact`.
 pub mod artifact {

@@ -331,6 +331,694 @@ impl<'de> serde::Deserialize<'de> for AddUserRequest {
         deserializer.deserialize_struct("muster.admin.v1.AddUserRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for AddonFile {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddonFile", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("gzip", pbjson::private::base64::encode(&self.gzip).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AddonFile {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "gzip",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Gzip,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "gzip" => Ok(GeneratedField::Gzip),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AddonFile;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.AddonFile")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddonFile, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut gzip__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Gzip => {
+                            if gzip__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("gzip"));
+                            }
+                            gzip__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(AddonFile {
+                    name: name__.unwrap_or_default(),
+                    gzip: gzip__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.AddonFile", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for AddonSource {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddonSource", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("namespace", &self.namespace)?;
+        }
+        if true {
+            struct_ser.serialize_field("mode", &self.mode)?;
+        }
+        if true {
+            struct_ser.serialize_field("files", &self.files)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("chartSha256", pbjson::private::base64::encode(&self.chart_sha256).as_str())?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AddonSource {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "namespace",
+            "mode",
+            "files",
+            "chart_sha256",
+            "chartSha256",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Namespace,
+            Mode,
+            Files,
+            ChartSha256,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "namespace" => Ok(GeneratedField::Namespace),
+                            "mode" => Ok(GeneratedField::Mode),
+                            "files" => Ok(GeneratedField::Files),
+                            "chartSha256" | "chart_sha256" => Ok(GeneratedField::ChartSha256),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AddonSource;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.AddonSource")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddonSource, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut namespace__ = None;
+                let mut mode__ = None;
+                let mut files__ = None;
+                let mut chart_sha256__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Namespace => {
+                            if namespace__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("namespace"));
+                            }
+                            namespace__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Mode => {
+                            if mode__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mode"));
+                            }
+                            mode__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
+                            }
+                            files__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ChartSha256 => {
+                            if chart_sha256__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("chartSha256"));
+                            }
+                            chart_sha256__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(AddonSource {
+                    name: name__.unwrap_or_default(),
+                    namespace: namespace__.unwrap_or_default(),
+                    mode: mode__.unwrap_or_default(),
+                    files: files__.unwrap_or_default(),
+                    chart_sha256: chart_sha256__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.AddonSource", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for AddonSources {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddonSources", len)?;
+        if true {
+            struct_ser.serialize_field("items", &self.items)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AddonSources {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "items",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Items,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "items" => Ok(GeneratedField::Items),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AddonSources;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.AddonSources")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddonSources, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut items__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Items => {
+                            if items__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("items"));
+                            }
+                            items__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(AddonSources {
+                    items: items__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.AddonSources", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for AddonStatus {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AddonStatus", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("namespace", &self.namespace)?;
+        }
+        if true {
+            struct_ser.serialize_field("mode", &self.mode)?;
+        }
+        if true {
+            struct_ser.serialize_field("sources", &self.sources)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("objects", &self.objects)?;
+        }
+        if true {
+            let v = addon_status::Phase::try_from(self.phase)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.phase)))?;
+            struct_ser.serialize_field("phase", &v)?;
+        }
+        if true {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AddonStatus {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "namespace",
+            "mode",
+            "sources",
+            "revision",
+            "objects",
+            "phase",
+            "message",
+            "since",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Namespace,
+            Mode,
+            Sources,
+            Revision,
+            Objects,
+            Phase,
+            Message,
+            Since,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "namespace" => Ok(GeneratedField::Namespace),
+                            "mode" => Ok(GeneratedField::Mode),
+                            "sources" => Ok(GeneratedField::Sources),
+                            "revision" => Ok(GeneratedField::Revision),
+                            "objects" => Ok(GeneratedField::Objects),
+                            "phase" => Ok(GeneratedField::Phase),
+                            "message" => Ok(GeneratedField::Message),
+                            "since" => Ok(GeneratedField::Since),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AddonStatus;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.AddonStatus")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddonStatus, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut namespace__ = None;
+                let mut mode__ = None;
+                let mut sources__ = None;
+                let mut revision__ = None;
+                let mut objects__ = None;
+                let mut phase__ = None;
+                let mut message__ = None;
+                let mut since__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Namespace => {
+                            if namespace__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("namespace"));
+                            }
+                            namespace__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Mode => {
+                            if mode__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mode"));
+                            }
+                            mode__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Sources => {
+                            if sources__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sources"));
+                            }
+                            sources__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Revision => {
+                            if revision__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("revision"));
+                            }
+                            revision__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Objects => {
+                            if objects__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("objects"));
+                            }
+                            objects__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Phase => {
+                            if phase__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("phase"));
+                            }
+                            phase__ = Some(map_.next_value::<addon_status::Phase>()? as i32);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(AddonStatus {
+                    name: name__.unwrap_or_default(),
+                    namespace: namespace__.unwrap_or_default(),
+                    mode: mode__.unwrap_or_default(),
+                    sources: sources__.unwrap_or_default(),
+                    revision: revision__.unwrap_or_default(),
+                    objects: objects__.unwrap_or_default(),
+                    phase: phase__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                    since: since__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.AddonStatus", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for addon_status::Phase {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::Pending => "Pending",
+            Self::Failed => "Failed",
+            Self::Progressing => "Progressing",
+            Self::Degraded => "Degraded",
+            Self::Ready => "Ready",
+            Self::HandedOver => "HandedOver",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for addon_status::Phase {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "Pending",
+            "Failed",
+            "Progressing",
+            "Degraded",
+            "Ready",
+            "HandedOver",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = addon_status::Phase;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(addon_status::Phase::Unspecified),
+                    "Pending" => Ok(addon_status::Phase::Pending),
+                    "Failed" => Ok(addon_status::Phase::Failed),
+                    "Progressing" => Ok(addon_status::Phase::Progressing),
+                    "Degraded" => Ok(addon_status::Phase::Degraded),
+                    "Ready" => Ok(addon_status::Phase::Ready),
+                    "HandedOver" => Ok(addon_status::Phase::HandedOver),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ApplyClusterRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -402,8 +1090,8 @@ impl serde::Serialize for ApplyClusterRequest {
         if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
-        if let Some(v) = self.manifests.as_ref() {
-            struct_ser.serialize_field("manifests", v)?;
+        if let Some(v) = self.addons.as_ref() {
+            struct_ser.serialize_field("addons", v)?;
         }
         if true {
             struct_ser.serialize_field("alreadyApplied", &self.already_applied)?;
@@ -441,7 +1129,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             "replace_tokens",
             "replaceTokens",
             "force",
-            "manifests",
+            "addons",
             "already_applied",
             "alreadyApplied",
             "files",
@@ -460,7 +1148,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
             TokenTtlSeconds,
             ReplaceTokens,
             Force,
-            Manifests,
+            Addons,
             AlreadyApplied,
             Files,
             Releases,
@@ -494,7 +1182,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             "tokenTtlSeconds" | "token_ttl_seconds" => Ok(GeneratedField::TokenTtlSeconds),
                             "replaceTokens" | "replace_tokens" => Ok(GeneratedField::ReplaceTokens),
                             "force" => Ok(GeneratedField::Force),
-                            "manifests" => Ok(GeneratedField::Manifests),
+                            "addons" => Ok(GeneratedField::Addons),
                             "alreadyApplied" | "already_applied" => Ok(GeneratedField::AlreadyApplied),
                             "files" => Ok(GeneratedField::Files),
                             "releases" => Ok(GeneratedField::Releases),
@@ -526,7 +1214,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                 let mut token_ttl_seconds__ = None;
                 let mut replace_tokens__ = None;
                 let mut force__ = None;
-                let mut manifests__ = None;
+                let mut addons__ = None;
                 let mut already_applied__ = None;
                 let mut files__ = None;
                 let mut releases__ = None;
@@ -578,11 +1266,11 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                             }
                             force__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Manifests => {
-                            if manifests__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("manifests"));
+                        GeneratedField::Addons => {
+                            if addons__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("addons"));
                             }
-                            manifests__ = map_.next_value()?;
+                            addons__ = map_.next_value()?;
                         }
                         GeneratedField::AlreadyApplied => {
                             if already_applied__.is_some() {
@@ -624,7 +1312,7 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterRequest {
                     token_ttl_seconds: token_ttl_seconds__.unwrap_or_default(),
                     replace_tokens: replace_tokens__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
-                    manifests: manifests__,
+                    addons: addons__,
                     already_applied: already_applied__.unwrap_or_default(),
                     files: files__.unwrap_or_default(),
                     releases: releases__.unwrap_or_default(),
@@ -1553,6 +2241,9 @@ impl serde::Serialize for Artifact {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Artifact", len)?;
         if true {
             let v = artifact::Kind::try_from(self.kind)
@@ -1580,6 +2271,9 @@ impl serde::Serialize for Artifact {
         if true {
             struct_ser.serialize_field("desiredServers", &self.desired_servers)?;
         }
+        if true {
+            struct_ser.serialize_field("images", &self.images)?;
+        }
         struct_ser.end()
     }
 }
@@ -1599,6 +2293,7 @@ impl<'de> serde::Deserialize<'de> for Artifact {
             "servers",
             "desired_servers",
             "desiredServers",
+            "images",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1611,6 +2306,7 @@ impl<'de> serde::Deserialize<'de> for Artifact {
             Uploaded,
             Servers,
             DesiredServers,
+            Images,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1640,6 +2336,7 @@ impl<'de> serde::Deserialize<'de> for Artifact {
                             "uploaded" => Ok(GeneratedField::Uploaded),
                             "servers" => Ok(GeneratedField::Servers),
                             "desiredServers" | "desired_servers" => Ok(GeneratedField::DesiredServers),
+                            "images" => Ok(GeneratedField::Images),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1667,6 +2364,7 @@ impl<'de> serde::Deserialize<'de> for Artifact {
                 let mut uploaded__ = None;
                 let mut servers__ = None;
                 let mut desired_servers__ = None;
+                let mut images__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Kind => {
@@ -1722,6 +2420,12 @@ impl<'de> serde::Deserialize<'de> for Artifact {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::Images => {
+                            if images__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("images"));
+                            }
+                            images__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Artifact {
@@ -1733,6 +2437,7 @@ impl<'de> serde::Deserialize<'de> for Artifact {
                     uploaded: uploaded__,
                     servers: servers__.unwrap_or_default(),
                     desired_servers: desired_servers__.unwrap_or_default(),
+                    images: images__.unwrap_or_default(),
                 })
             }
         }
@@ -3083,8 +3788,8 @@ impl serde::Serialize for Cluster {
         if let Some(v) = self.spec_with_local_changes.as_ref() {
             struct_ser.serialize_field("specWithLocalChanges", v)?;
         }
-        if let Some(v) = self.manifests.as_ref() {
-            struct_ser.serialize_field("manifests", v)?;
+        if true {
+            struct_ser.serialize_field("addons", &self.addons)?;
         }
         if true {
             struct_ser.serialize_field("issuesCertificates", &self.issues_certificates)?;
@@ -3159,7 +3864,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "renewalsRestored",
             "spec_with_local_changes",
             "specWithLocalChanges",
-            "manifests",
+            "addons",
             "issues_certificates",
             "issuesCertificates",
             "control_plane_certificates",
@@ -3201,7 +3906,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             NeedsMusterForRenewals,
             RenewalsRestored,
             SpecWithLocalChanges,
-            Manifests,
+            Addons,
             IssuesCertificates,
             ControlPlaneCertificates,
             RunningVersion,
@@ -3256,7 +3961,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "needsMusterForRenewals" | "needs_muster_for_renewals" => Ok(GeneratedField::NeedsMusterForRenewals),
                             "renewalsRestored" | "renewals_restored" => Ok(GeneratedField::RenewalsRestored),
                             "specWithLocalChanges" | "spec_with_local_changes" => Ok(GeneratedField::SpecWithLocalChanges),
-                            "manifests" => Ok(GeneratedField::Manifests),
+                            "addons" => Ok(GeneratedField::Addons),
                             "issuesCertificates" | "issues_certificates" => Ok(GeneratedField::IssuesCertificates),
                             "controlPlaneCertificates" | "control_plane_certificates" => Ok(GeneratedField::ControlPlaneCertificates),
                             "runningVersion" | "running_version" => Ok(GeneratedField::RunningVersion),
@@ -3309,7 +4014,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut needs_muster_for_renewals__ = None;
                 let mut renewals_restored__ = None;
                 let mut spec_with_local_changes__ = None;
-                let mut manifests__ = None;
+                let mut addons__ = None;
                 let mut issues_certificates__ = None;
                 let mut control_plane_certificates__ = None;
                 let mut running_version__ = None;
@@ -3486,11 +4191,11 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             spec_with_local_changes__ = map_.next_value()?;
                         }
-                        GeneratedField::Manifests => {
-                            if manifests__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("manifests"));
+                        GeneratedField::Addons => {
+                            if addons__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("addons"));
                             }
-                            manifests__ = map_.next_value()?;
+                            addons__ = Some(map_.next_value()?);
                         }
                         GeneratedField::IssuesCertificates => {
                             if issues_certificates__.is_some() {
@@ -3568,7 +4273,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     needs_muster_for_renewals: needs_muster_for_renewals__.unwrap_or_default(),
                     renewals_restored: renewals_restored__.unwrap_or_default(),
                     spec_with_local_changes: spec_with_local_changes__,
-                    manifests: manifests__,
+                    addons: addons__.unwrap_or_default(),
                     issues_certificates: issues_certificates__.unwrap_or_default(),
                     control_plane_certificates: control_plane_certificates__.unwrap_or_default(),
                     running_version: running_version__.unwrap_or_default(),
@@ -5512,8 +6217,8 @@ impl serde::Serialize for CreateClusterRequest {
         if let Some(v) = self.spec.as_ref() {
             struct_ser.serialize_field("spec", v)?;
         }
-        if let Some(v) = self.manifests.as_ref() {
-            struct_ser.serialize_field("manifests", v)?;
+        if let Some(v) = self.addons.as_ref() {
+            struct_ser.serialize_field("addons", v)?;
         }
         struct_ser.end()
     }
@@ -5528,14 +6233,14 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
             "request_id",
             "requestId",
             "spec",
-            "manifests",
+            "addons",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             RequestId,
             Spec,
-            Manifests,
+            Addons,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -5559,7 +6264,7 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
                         match value {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "spec" => Ok(GeneratedField::Spec),
-                            "manifests" => Ok(GeneratedField::Manifests),
+                            "addons" => Ok(GeneratedField::Addons),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -5581,7 +6286,7 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
             {
                 let mut request_id__ = None;
                 let mut spec__ = None;
-                let mut manifests__ = None;
+                let mut addons__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -5596,18 +6301,18 @@ impl<'de> serde::Deserialize<'de> for CreateClusterRequest {
                             }
                             spec__ = map_.next_value()?;
                         }
-                        GeneratedField::Manifests => {
-                            if manifests__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("manifests"));
+                        GeneratedField::Addons => {
+                            if addons__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("addons"));
                             }
-                            manifests__ = map_.next_value()?;
+                            addons__ = map_.next_value()?;
                         }
                     }
                 }
                 Ok(CreateClusterRequest {
                     request_id: request_id__.unwrap_or_default(),
                     spec: spec__,
-                    manifests: manifests__,
+                    addons: addons__,
                 })
             }
         }
@@ -9361,6 +10066,114 @@ impl<'de> serde::Deserialize<'de> for ExportEtcdSnapshotRequest {
         deserializer.deserialize_struct("muster.admin.v1.ExportEtcdSnapshotRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for FileContent {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FileContent", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("content", &self.content)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for FileContent {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "name",
+            "content",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Content,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "content" => Ok(GeneratedField::Content),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = FileContent;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.FileContent")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FileContent, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut content__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Content => {
+                            if content__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("content"));
+                            }
+                            content__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(FileContent {
+                    name: name__.unwrap_or_default(),
+                    content: content__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.FileContent", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for FinishCaRotationRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -9560,6 +10373,114 @@ impl<'de> serde::Deserialize<'de> for FinishServerUpgradeRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.FinishServerUpgradeRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for FixStep {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.FixStep", len)?;
+        if true {
+            struct_ser.serialize_field("text", &self.text)?;
+        }
+        if true {
+            struct_ser.serialize_field("commands", &self.commands)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for FixStep {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "text",
+            "commands",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Text,
+            Commands,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "text" => Ok(GeneratedField::Text),
+                            "commands" => Ok(GeneratedField::Commands),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = FixStep;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.FixStep")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<FixStep, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut text__ = None;
+                let mut commands__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Text => {
+                            if text__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("text"));
+                            }
+                            text__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Commands => {
+                            if commands__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("commands"));
+                            }
+                            commands__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(FixStep {
+                    text: text__.unwrap_or_default(),
+                    commands: commands__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.FixStep", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for FollowLogsRequest {
@@ -13781,445 +14702,6 @@ impl<'de> serde::Deserialize<'de> for MaintenanceRequest {
         deserializer.deserialize_struct("muster.admin.v1.MaintenanceRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for ManifestFile {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestFile", len)?;
-        if true {
-            struct_ser.serialize_field("name", &self.name)?;
-        }
-        if true {
-            struct_ser.serialize_field("content", &self.content)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for ManifestFile {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "name",
-            "content",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Name,
-            Content,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "name" => Ok(GeneratedField::Name),
-                            "content" => Ok(GeneratedField::Content),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = ManifestFile;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ManifestFile")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManifestFile, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut name__ = None;
-                let mut content__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Name => {
-                            if name__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("name"));
-                            }
-                            name__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Content => {
-                            if content__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("content"));
-                            }
-                            content__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(ManifestFile {
-                    name: name__.unwrap_or_default(),
-                    content: content__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ManifestFile", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for ManifestFiles {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if true {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestFiles", len)?;
-        if true {
-            struct_ser.serialize_field("files", &self.files)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for ManifestFiles {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "files",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Files,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "files" => Ok(GeneratedField::Files),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = ManifestFiles;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ManifestFiles")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManifestFiles, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut files__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Files => {
-                            if files__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("files"));
-                            }
-                            files__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(ManifestFiles {
-                    files: files__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ManifestFiles", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for ManifestsStatus {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ManifestsStatus", len)?;
-        if true {
-            struct_ser.serialize_field("files", &self.files)?;
-        }
-        if true {
-            struct_ser.serialize_field("objects", &self.objects)?;
-        }
-        if true {
-            let v = manifests_status::State::try_from(self.state)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.state)))?;
-            struct_ser.serialize_field("state", &v)?;
-        }
-        if true {
-            struct_ser.serialize_field("message", &self.message)?;
-        }
-        if let Some(v) = self.since.as_ref() {
-            struct_ser.serialize_field("since", v)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for ManifestsStatus {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "files",
-            "objects",
-            "state",
-            "message",
-            "since",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            Files,
-            Objects,
-            State,
-            Message,
-            Since,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "files" => Ok(GeneratedField::Files),
-                            "objects" => Ok(GeneratedField::Objects),
-                            "state" => Ok(GeneratedField::State),
-                            "message" => Ok(GeneratedField::Message),
-                            "since" => Ok(GeneratedField::Since),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = ManifestsStatus;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.ManifestsStatus")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ManifestsStatus, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut files__ = None;
-                let mut objects__ = None;
-                let mut state__ = None;
-                let mut message__ = None;
-                let mut since__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::Files => {
-                            if files__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("files"));
-                            }
-                            files__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Objects => {
-                            if objects__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("objects"));
-                            }
-                            objects__ = 
-                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
-                            ;
-                        }
-                        GeneratedField::State => {
-                            if state__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("state"));
-                            }
-                            state__ = Some(map_.next_value::<manifests_status::State>()? as i32);
-                        }
-                        GeneratedField::Message => {
-                            if message__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("message"));
-                            }
-                            message__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Since => {
-                            if since__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("since"));
-                            }
-                            since__ = map_.next_value()?;
-                        }
-                    }
-                }
-                Ok(ManifestsStatus {
-                    files: files__.unwrap_or_default(),
-                    objects: objects__.unwrap_or_default(),
-                    state: state__.unwrap_or_default(),
-                    message: message__.unwrap_or_default(),
-                    since: since__,
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.ManifestsStatus", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for manifests_status::State {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        let variant = match self {
-            Self::Unspecified => "Unspecified",
-            Self::Waiting => "Waiting",
-            Self::Applied => "Applied",
-            Self::Failed => "Failed",
-        };
-        serializer.serialize_str(variant)
-    }
-}
-impl<'de> serde::Deserialize<'de> for manifests_status::State {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "Unspecified",
-            "Waiting",
-            "Applied",
-            "Failed",
-        ];
-
-        struct GeneratedVisitor;
-
-        impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = manifests_status::State;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                write!(formatter, "expected one of: {:?}", &FIELDS)
-            }
-
-            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
-                    })
-            }
-
-            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
-                    })
-            }
-
-            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                match value {
-                    "Unspecified" => Ok(manifests_status::State::Unspecified),
-                    "Waiting" => Ok(manifests_status::State::Waiting),
-                    "Applied" => Ok(manifests_status::State::Applied),
-                    "Failed" => Ok(manifests_status::State::Failed),
-                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
-                }
-            }
-        }
-        deserializer.deserialize_any(GeneratedVisitor)
-    }
-}
 impl serde::Serialize for NameSuggestion {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -17503,6 +17985,12 @@ impl serde::Serialize for Problem {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Problem", len)?;
         if true {
             let v = problem::Kind::try_from(self.kind)
@@ -17527,10 +18015,16 @@ impl serde::Serialize for Problem {
             struct_ser.serialize_field("reason", &self.reason)?;
         }
         if true {
-            struct_ser.serialize_field("next", &self.next)?;
+            struct_ser.serialize_field("fix", &self.fix)?;
         }
         if true {
             struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        if true {
+            struct_ser.serialize_field("effects", &self.effects)?;
+        }
+        if let Some(v) = self.check.as_ref() {
+            struct_ser.serialize_field("check", v)?;
         }
         struct_ser.end()
     }
@@ -17548,8 +18042,10 @@ impl<'de> serde::Deserialize<'de> for Problem {
             "subject",
             "what",
             "reason",
-            "next",
+            "fix",
             "nodes",
+            "effects",
+            "check",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -17560,8 +18056,10 @@ impl<'de> serde::Deserialize<'de> for Problem {
             Subject,
             What,
             Reason,
-            Next,
+            Fix,
             Nodes,
+            Effects,
+            Check,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -17589,8 +18087,10 @@ impl<'de> serde::Deserialize<'de> for Problem {
                             "subject" => Ok(GeneratedField::Subject),
                             "what" => Ok(GeneratedField::What),
                             "reason" => Ok(GeneratedField::Reason),
-                            "next" => Ok(GeneratedField::Next),
+                            "fix" => Ok(GeneratedField::Fix),
                             "nodes" => Ok(GeneratedField::Nodes),
+                            "effects" => Ok(GeneratedField::Effects),
+                            "check" => Ok(GeneratedField::Check),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -17616,8 +18116,10 @@ impl<'de> serde::Deserialize<'de> for Problem {
                 let mut subject__ = None;
                 let mut what__ = None;
                 let mut reason__ = None;
-                let mut next__ = None;
+                let mut fix__ = None;
                 let mut nodes__ = None;
+                let mut effects__ = None;
+                let mut check__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Kind => {
@@ -17656,17 +18158,29 @@ impl<'de> serde::Deserialize<'de> for Problem {
                             }
                             reason__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Next => {
-                            if next__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("next"));
+                        GeneratedField::Fix => {
+                            if fix__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fix"));
                             }
-                            next__ = Some(map_.next_value()?);
+                            fix__ = Some(map_.next_value()?);
                         }
                         GeneratedField::Nodes => {
                             if nodes__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("nodes"));
                             }
                             nodes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Effects => {
+                            if effects__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("effects"));
+                            }
+                            effects__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Check => {
+                            if check__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("check"));
+                            }
+                            check__ = map_.next_value()?;
                         }
                     }
                 }
@@ -17677,8 +18191,10 @@ impl<'de> serde::Deserialize<'de> for Problem {
                     subject: subject__.unwrap_or_default(),
                     what: what__.unwrap_or_default(),
                     reason: reason__.unwrap_or_default(),
-                    next: next__.unwrap_or_default(),
+                    fix: fix__.unwrap_or_default(),
                     nodes: nodes__.unwrap_or_default(),
+                    effects: effects__.unwrap_or_default(),
+                    check: check__,
                 })
             }
         }
@@ -17702,7 +18218,7 @@ impl serde::Serialize for problem::Kind {
             Self::SafetyPause => "SafetyPause",
             Self::ClusterUnhealthy => "ClusterUnhealthy",
             Self::ControlPlaneDown => "ControlPlaneDown",
-            Self::ManifestsFailed => "ManifestsFailed",
+            Self::AddonNotReady => "AddonNotReady",
             Self::PoolDisconnected => "PoolDisconnected",
             Self::Silent => "Silent",
             Self::AgentCrashed => "AgentCrashed",
@@ -17710,6 +18226,7 @@ impl serde::Serialize for problem::Kind {
             Self::Rebooting => "Rebooting",
             Self::Disconnection => "Disconnection",
             Self::NodeMissing => "NodeMissing",
+            Self::CheckFailing => "CheckFailing",
             Self::KubeletDown => "KubeletDown",
             Self::NotReady => "NotReady",
             Self::NoNetworkPlugin => "NoNetworkPlugin",
@@ -17730,6 +18247,8 @@ impl serde::Serialize for problem::Kind {
             Self::Adoption => "Adoption",
             Self::Rejoining => "Rejoining",
             Self::CertificatesExpiring => "CertificatesExpiring",
+            Self::CredentialsExpiring => "CredentialsExpiring",
+            Self::ApprovalQueueFull => "ApprovalQueueFull",
         };
         serializer.serialize_str(variant)
     }
@@ -17751,7 +18270,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "SafetyPause",
             "ClusterUnhealthy",
             "ControlPlaneDown",
-            "ManifestsFailed",
+            "AddonNotReady",
             "PoolDisconnected",
             "Silent",
             "AgentCrashed",
@@ -17759,6 +18278,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "Rebooting",
             "Disconnection",
             "NodeMissing",
+            "CheckFailing",
             "KubeletDown",
             "NotReady",
             "NoNetworkPlugin",
@@ -17779,6 +18299,8 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "Adoption",
             "Rejoining",
             "CertificatesExpiring",
+            "CredentialsExpiring",
+            "ApprovalQueueFull",
         ];
 
         struct GeneratedVisitor;
@@ -17829,7 +18351,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "SafetyPause" => Ok(problem::Kind::SafetyPause),
                     "ClusterUnhealthy" => Ok(problem::Kind::ClusterUnhealthy),
                     "ControlPlaneDown" => Ok(problem::Kind::ControlPlaneDown),
-                    "ManifestsFailed" => Ok(problem::Kind::ManifestsFailed),
+                    "AddonNotReady" => Ok(problem::Kind::AddonNotReady),
                     "PoolDisconnected" => Ok(problem::Kind::PoolDisconnected),
                     "Silent" => Ok(problem::Kind::Silent),
                     "AgentCrashed" => Ok(problem::Kind::AgentCrashed),
@@ -17837,6 +18359,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "Rebooting" => Ok(problem::Kind::Rebooting),
                     "Disconnection" => Ok(problem::Kind::Disconnection),
                     "NodeMissing" => Ok(problem::Kind::NodeMissing),
+                    "CheckFailing" => Ok(problem::Kind::CheckFailing),
                     "KubeletDown" => Ok(problem::Kind::KubeletDown),
                     "NotReady" => Ok(problem::Kind::NotReady),
                     "NoNetworkPlugin" => Ok(problem::Kind::NoNetworkPlugin),
@@ -17857,6 +18380,8 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "Adoption" => Ok(problem::Kind::Adoption),
                     "Rejoining" => Ok(problem::Kind::Rejoining),
                     "CertificatesExpiring" => Ok(problem::Kind::CertificatesExpiring),
+                    "CredentialsExpiring" => Ok(problem::Kind::CredentialsExpiring),
+                    "ApprovalQueueFull" => Ok(problem::Kind::ApprovalQueueFull),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }

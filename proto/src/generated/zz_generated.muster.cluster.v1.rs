@@ -33,6 +33,33 @@ pub struct ClusterSpec {
     /// The node pools, in cluster file order.
     #[prost(message, repeated, tag = "9")]
     pub pools: ::prost::alloc::vec::Vec<Pool>,
+    /// The add-ons, such as the network plugin, in the order in which they are applied. If absent, the
+    /// stored ones are kept.
+    #[prost(message, repeated, tag = "10")]
+    pub addons: ::prost::alloc::vec::Vec<AddonSpec>,
+}
+/// An add-on in a cluster file. Paths are relative to that file.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AddonSpec {
+    /// A Helm chart's archive or directory, instead of `files`.
+    #[prost(string, tag = "1")]
+    pub chart: ::prost::alloc::string::String,
+    /// The YAML or JSON manifests, in the order in which they are applied.
+    #[prost(string, repeated, tag = "2")]
+    pub files: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether Muster also applies later changes.
+    /// One of: managed, bootstrap.
+    #[prost(string, tag = "3")]
+    pub mode: ::prost::alloc::string::String,
+    /// The name, a DNS-1123 label that is unique in the cluster. It is also a chart's release name.
+    #[prost(string, tag = "4")]
+    pub name: ::prost::alloc::string::String,
+    /// The namespace of the objects that name none. Muster creates it. The default is `default`.
+    #[prost(string, tag = "5")]
+    pub namespace: ::prost::alloc::string::String,
+    /// The chart's values file.
+    #[prost(string, tag = "6")]
+    pub values: ::prost::alloc::string::String,
 }
 /// Conditions on a disk, which must all hold. An empty selector matches every disk.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,3 +1,179 @@
+impl serde::Serialize for AddonSpec {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.chart.is_empty() {
+            len += 1;
+        }
+        if !self.files.is_empty() {
+            len += 1;
+        }
+        if !self.mode.is_empty() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.namespace.is_empty() {
+            len += 1;
+        }
+        if !self.values.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.AddonSpec", len)?;
+        if !self.chart.is_empty() {
+            struct_ser.serialize_field("chart", &self.chart)?;
+        }
+        if !self.files.is_empty() {
+            struct_ser.serialize_field("files", &self.files)?;
+        }
+        if !self.mode.is_empty() {
+            struct_ser.serialize_field("mode", &self.mode)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.namespace.is_empty() {
+            struct_ser.serialize_field("namespace", &self.namespace)?;
+        }
+        if !self.values.is_empty() {
+            struct_ser.serialize_field("values", &self.values)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AddonSpec {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "chart",
+            "files",
+            "mode",
+            "name",
+            "namespace",
+            "values",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Chart,
+            Files,
+            Mode,
+            Name,
+            Namespace,
+            Values,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "chart" => Ok(GeneratedField::Chart),
+                            "files" => Ok(GeneratedField::Files),
+                            "mode" => Ok(GeneratedField::Mode),
+                            "name" => Ok(GeneratedField::Name),
+                            "namespace" => Ok(GeneratedField::Namespace),
+                            "values" => Ok(GeneratedField::Values),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AddonSpec;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.AddonSpec")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AddonSpec, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut chart__ = None;
+                let mut files__ = None;
+                let mut mode__ = None;
+                let mut name__ = None;
+                let mut namespace__ = None;
+                let mut values__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Chart => {
+                            if chart__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("chart"));
+                            }
+                            chart__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Files => {
+                            if files__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("files"));
+                            }
+                            files__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Mode => {
+                            if mode__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mode"));
+                            }
+                            mode__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Namespace => {
+                            if namespace__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("namespace"));
+                            }
+                            namespace__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Values => {
+                            if values__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("values"));
+                            }
+                            values__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(AddonSpec {
+                    chart: chart__.unwrap_or_default(),
+                    files: files__.unwrap_or_default(),
+                    mode: mode__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    namespace: namespace__.unwrap_or_default(),
+                    values: values__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.AddonSpec", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ClusterSpec {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -33,6 +209,9 @@ impl serde::Serialize for ClusterSpec {
         if !self.pools.is_empty() {
             len += 1;
         }
+        if !self.addons.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ClusterSpec", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -61,6 +240,9 @@ impl serde::Serialize for ClusterSpec {
         if !self.pools.is_empty() {
             struct_ser.serialize_field("pools", &self.pools)?;
         }
+        if !self.addons.is_empty() {
+            struct_ser.serialize_field("addons", &self.addons)?;
+        }
         struct_ser.end()
     }
 }
@@ -82,6 +264,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             "maintenance",
             "name",
             "pools",
+            "addons",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -95,6 +278,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             Maintenance,
             Name,
             Pools,
+            Addons,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -125,6 +309,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             "maintenance" => Ok(GeneratedField::Maintenance),
                             "name" => Ok(GeneratedField::Name),
                             "pools" => Ok(GeneratedField::Pools),
+                            "addons" => Ok(GeneratedField::Addons),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -153,6 +338,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                 let mut maintenance__ = None;
                 let mut name__ = None;
                 let mut pools__ = None;
+                let mut addons__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -209,6 +395,12 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             }
                             pools__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Addons => {
+                            if addons__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("addons"));
+                            }
+                            addons__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterSpec {
@@ -221,6 +413,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                     maintenance: maintenance__.unwrap_or_default(),
                     name: name__.unwrap_or_default(),
                     pools: pools__.unwrap_or_default(),
+                    addons: addons__.unwrap_or_default(),
                 })
             }
         }

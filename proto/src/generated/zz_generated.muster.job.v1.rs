@@ -292,6 +292,10 @@ pub struct UpdateTarget {
     /// Whether `update-kubelet` must roll back unless the updated node starts a new probe Pod.
     #[prost(bool, tag = "18")]
     pub probe: bool,
+    /// The container images that an add-on needs. If there are any, `check-update` only checks that the
+    /// machine has them or reaches their registries.
+    #[prost(string, repeated, tag = "19")]
+    pub images: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The desired VRRP configuration of one virtual IP on one control plane node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1804,6 +1804,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -1861,6 +1864,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             struct_ser.serialize_field("probe", &self.probe)?;
         }
+        if true {
+            struct_ser.serialize_field("images", &self.images)?;
+        }
         struct_ser.end()
     }
 }
@@ -1889,6 +1895,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "cleared_keys",
             "force",
             "probe",
+            "images",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1911,6 +1918,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             ClearedKeys,
             Force,
             Probe,
+            Images,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1950,6 +1958,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "cleared_keys" => Ok(GeneratedField::ClearedKeys),
                             "force" => Ok(GeneratedField::Force),
                             "probe" => Ok(GeneratedField::Probe),
+                            "images" => Ok(GeneratedField::Images),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1987,6 +1996,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut cleared_keys__ = None;
                 let mut force__ = None;
                 let mut probe__ = None;
+                let mut images__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -2099,6 +2109,12 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             probe__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Images => {
+                            if images__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("images"));
+                            }
+                            images__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -2120,6 +2136,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     cleared_keys: cleared_keys__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
                     probe: probe__.unwrap_or_default(),
+                    images: images__.unwrap_or_default(),
                 })
             }
         }

@@ -117,6 +117,7 @@ async fn add(artifact: &Artifact, replace: bool, dry_run: bool, session: &Sessio
         name: artifact.name.clone(),
         architecture: artifact.architecture.clone(),
         files: artifact.files.iter().cloned().map(Into::into).collect(),
+        images: artifact.images.clone(),
         ..v1::Artifact::default()
     };
     let request = AddArtifactRequest { request_id: request_id(), artifact: Some(message), replace, dry_run };

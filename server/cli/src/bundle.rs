@@ -15,8 +15,8 @@ use crate::client::Session;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 
-/// The maximum size of a bundle's index, in bytes. A real one has about 3 KiB.
-const INDEX_BYTES_MAX: u64 = 64 * 1024;
+/// The maximum size of a bundle's index, in bytes. Most of it is for the names of images.
+const INDEX_BYTES_MAX: u64 = 256 * 1024;
 
 /// Subcommands of `muster bundle`.
 #[derive(Debug, Subcommand)]

@@ -1,5 +1,6 @@
 //! `muster cluster`: dispatches the subcommands and holds their shared output helpers.
 
+pub(crate) mod addons;
 mod apply;
 pub(crate) mod args;
 mod create;
@@ -8,7 +9,6 @@ pub mod file;
 pub(crate) mod gitops;
 pub(crate) mod import;
 mod managed_files;
-pub(crate) mod manifests;
 mod node_tokens;
 pub(crate) mod output;
 mod rbac;

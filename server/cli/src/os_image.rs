@@ -79,7 +79,7 @@ fn open(name: String, directory: &Path, arch: Option<String>, console: &Console)
         (None, Some(found)) => Ok(found.to_owned()),
         (None, None) => Err(format!("cannot determine the architecture of {KERNEL}: pass --arch")),
     };
-    let artifact = Artifact { kind, name, architecture: architecture.map_err(invalid)?, files };
+    let artifact = Artifact { kind, name, architecture: architecture.map_err(invalid)?, files, images: Vec::new() };
     artifact::faults(&artifact).map_or(Ok(Local { artifact, locations }), |faults| Err(invalid(faults)))
 }
 

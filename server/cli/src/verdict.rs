@@ -37,7 +37,9 @@ pub(crate) fn printable(mut verdict: Verdict) -> Verdict {
     verdict.sentence = plain(&verdict.sentence);
     for problem in &mut verdict.problems {
         (problem.kind, problem.severity) = (i32::from(problem.kind()), i32::from(problem.severity()));
-        for text in [&mut problem.subject, &mut problem.what, &mut problem.reason, &mut problem.next] {
+        let of_fix = problem.fix.iter_mut().flat_map(|step| step.commands.iter_mut().chain([&mut step.text]));
+        let own = [&mut problem.subject, &mut problem.what, &mut problem.reason];
+        for text in own.into_iter().chain(of_fix).chain(&mut problem.effects).chain(&mut problem.check) {
             *text = plain(text);
         }
     }

@@ -45,8 +45,9 @@ pub enum ProposeError {
         /// The limit in bytes.
         limit: usize,
     },
-    /// The command cannot be serialised and decoded again, which is a bug; nothing was proposed.
-    #[error("the Raft command cannot be serialized")]
+    /// The command cannot be serialised and decoded again, or the leader does not accept it from this
+    /// server. Nothing was proposed.
+    #[error("the Raft command is malformed, or the leader does not accept it from this server: see the leader's log")]
     Malformed,
     /// The proposal timed out. The command may have been applied, or may still be.
     #[error("timed out: the command may or may not have been applied")]

@@ -3,7 +3,7 @@
 //!
 //! The leader may read and patch Nodes, read CSRs, approve kubelet CSRs, and read kubeadm's
 //! ConfigMaps. It may list, evict and delete Pods to drain a node, and read Leases, EndpointSlices,
-//! DaemonSets, the namespace `kube-system` and the CoreDNS Deployment to check the cluster's health.
+//! workloads and the namespace `kube-system` to check the health of the cluster and its add-ons.
 //! It may read `cluster-info` and revoke public access to it. In a cluster that
 //! Muster created, it may also delete kubeadm's two CSR auto-approval bindings.
 //!
@@ -151,7 +151,6 @@ fn objects_of(
         rule("", &["secrets"], &["create", "update", "delete"]),
         rule("coordination.k8s.io", &["leases"], &["get"]),
         rule("discovery.k8s.io", &["endpointslices"], &["list"]),
-        named_rule("apps", &["deployments"], &["coredns"], &["get"]),
         named_rule("", &["configmaps"], &["kubelet-config", "kube-proxy"], &["get"]),
     ];
     let public_rules = [
@@ -174,7 +173,10 @@ fn cluster_rules() -> Vec<Value> {
         rule("", &["nodes"], &["get", "list", "watch", "patch", "delete"]),
         rule("", &["pods"], &["list", "delete"]),
         named_rule("", &["namespaces"], &[NAMESPACE], &["list"]),
-        rule("apps", &["daemonsets"], &["get"]),
+        rule("apps", &["daemonsets", "deployments", "statefulsets"], &["get"]),
+        rule("batch", &["jobs"], &["get"]),
+        named_rule("", &["services"], &["kube-dns"], &["get"]),
+        named_rule("rbac.authorization.k8s.io", &["clusterroles"], &["system:coredns"], &["get"]),
         rule("", &["pods/eviction"], &["create"]),
         named_rule("", &["configmaps"], &[CONFIG_MAP], &["get"]),
         rule(API, &["certificatesigningrequests"], &["get", "list", "watch"]),
@@ -334,8 +336,8 @@ mod tests {
             ("leases", "get"),
             ("namespaces", "list"),
             ("endpointslices", "list"),
-            ("daemonsets", "get"),
-            ("deployments", "get"),
+            ("daemonsets,deployments,statefulsets", "get"),
+            ("jobs", "get"),
         ] {
             let granted = rules().into_iter().filter(|rule| rule.0 == resource).flat_map(|rule| rule.1);
             assert_eq!(granted.collect::<Vec<_>>().join(","), verbs, "{resource}");

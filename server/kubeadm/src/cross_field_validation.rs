@@ -19,7 +19,7 @@ use std::{cell::LazyCell, collections::BTreeSet};
 
 use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
 
-pub use networks::{address_overlap_warning, pod_subnet_mismatch, unusable_address};
+pub use networks::{address_overlap_warning, unusable_address};
 pub use nodes::check_node_name;
 
 use crate::{

@@ -33,6 +33,7 @@
 //! # Ok::<(), muster_kubeadm::token::TokenError>(())
 //! ```
 
+pub mod addons;
 pub mod certificate_key;
 pub mod certs_secret;
 pub mod cluster_configuration;
@@ -49,7 +50,6 @@ pub mod join_command;
 pub mod jws;
 pub mod kubeadm_file;
 pub mod live_document;
-pub mod manifests;
 mod node_specific_flags;
 pub mod pin;
 pub mod rbac;

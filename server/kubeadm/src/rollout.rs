@@ -65,9 +65,8 @@ const IMMUTABLE_CLUSTER_FIELDS: [&str; 10] = [
     "featureGates.RootlessControlPlane",
 ];
 /// The kubelet fields that cannot change in a running cluster, because they must match the
-/// container runtime, the kubelet's checkpoint files or the location of kubeadm's static Pods.
-const IMMUTABLE_KUBELET_FIELDS: [&str; 5] =
-    ["cgroupDriver", "cgroupRoot", "cpuManagerPolicy", "memoryManagerPolicy", "staticPodPath"];
+/// container runtime or the location of kubeadm's static Pods.
+const IMMUTABLE_KUBELET_FIELDS: [&str; 3] = ["cgroupDriver", "cgroupRoot", "staticPodPath"];
 
 /// Returns the rest of `path` if it is the field `parent` or lies below it.
 fn below<'a>(path: &'a str, parent: &str) -> Option<&'a str> {
@@ -121,7 +120,7 @@ pub fn effect(line: &str, old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn 
 }
 
 fn kubelet_effect(field: &str, values: &str) -> Effect {
-    let is_default = |value: &str| ["(none)", "systemd", "none", "None", "/etc/kubernetes/manifests"].contains(&value);
+    let is_default = |value: &str| ["(none)", "systemd", "/etc/kubernetes/manifests"].contains(&value);
     let keeps_default = values.split(" → ").all(is_default);
     if IMMUTABLE_KUBELET_FIELDS.contains(&field) && !keeps_default { Effect::Immutable } else { Effect::KubeletRestart }
 }
@@ -258,7 +257,7 @@ mod tests {
             (json!({ "cluster": { "caCertificateValidityPeriod": "1h" } }), Effect::Immutable),
             (json!({ "cluster": { "certificateValidityPeriod": "1h" } }), Effect::Deferred),
             (json!({ "kubelet": { "maxPods": 200, "cgroupDriver": "systemd" } }), Effect::KubeletRestart),
-            (json!({ "kubelet": { "cpuManagerPolicy": "static" } }), Effect::Immutable),
+            (json!({ "kubelet": { "cpuManagerPolicy": "static" } }), Effect::KubeletRestart),
             (json!({ "kubelet": { "staticPodPath": "/etc/kubelet.d" } }), Effect::Immutable),
             (json!({ "init": kubelet_flag("pod-manifest-path") }), Effect::Immutable),
             (json!({ "proxy": { "mode": "nftables" } }), Effect::ProxyRestart),
@@ -280,7 +279,7 @@ mod tests {
     #[test]
     fn setting_kubelet_options_for_a_pool_without_nodes_causes_no_restart() {
         let pools = |name: &str| {
-            let own = json!({ "name": name, "role": "worker", "kubelet": { "cpuManagerPolicy": "static" } });
+            let own = json!({ "name": name, "role": "worker", "kubelet": { "cgroupDriver": "cgroupfs" } });
             let mut all = vec![json!({ "name": "cp", "role": "control-plane" }), own];
             all.extend((name != "big").then(|| json!({ "name": "big", "role": "worker" })));
             json!({ "pools": all })

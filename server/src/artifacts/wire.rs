@@ -22,6 +22,7 @@ pub(super) fn render(state: &State, stored: &StoredArtifact) -> v1::Artifact {
         name: artifact.name.clone(),
         architecture: artifact.architecture.clone(),
         files: artifact.files.iter().cloned().map(Into::into).collect(),
+        images: artifact.images.clone(),
         digest: artifact.digest(),
         uploaded: timestamp(stored.uploaded_ms),
         servers: state.artifact_holders(stored).collect(),
@@ -33,7 +34,8 @@ pub(super) fn render(state: &State, stored: &StoredArtifact) -> v1::Artifact {
 pub(super) fn parse(message: v1::Artifact) -> Result<Artifact, OperationError> {
     let kind = parse_kind(message.kind())?;
     let files = message.files.into_iter().map(ArtifactFile::from).collect();
-    let artifact = Artifact { kind, name: message.name, architecture: message.architecture, files };
+    let artifact =
+        Artifact { kind, name: message.name, architecture: message.architecture, files, images: message.images };
     match artifact.faults().into_iter().next() {
         Some(fault) => Err(OperationError::invalid(format!("artifact.{}", fault.field), fault.problem)),
         None => Ok(artifact),

@@ -260,7 +260,13 @@ async fn uploaded_os_image_is_booted_by_name_and_by_default_while_it_is_the_only
             ..ArtifactFile::default()
         };
         let (kind, name, architecture) = (ArtifactKind::OsImage, name.into(), architecture.into());
-        let artifact = Artifact { kind, name, architecture, files: kind.file_names().iter().map(file).collect() };
+        let artifact = Artifact {
+            kind,
+            name,
+            architecture,
+            files: kind.file_names().iter().map(file).collect(),
+            images: Vec::new(),
+        };
         let command = muster_state::command::AddArtifact { artifact, replace: false, server: 1 };
         fleet.server.store.propose(command).await.unwrap();
     };

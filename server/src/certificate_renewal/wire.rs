@@ -49,17 +49,17 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
         return only(if is_known { Renewal::NotDue } else { Renewal::Unknown });
     }
     let (name, blocker) = (node.label(), state.renewal_blocker(node, now_ms));
-    let force = format!("muster cluster renew {cluster} --force");
+    let force = format!("`muster cluster renew {cluster} --force`");
     let next = match &blocker {
         Some(Blocker::Paused(_)) => {
             // A requested renewal would still wait for a control plane that is down.
             let mut all = node.placement().into_iter().flat_map(|place| state.joined_control_planes(&place.cluster));
-            let renew = format!("; to renew during the pause: muster cluster renew {cluster}");
+            let renew = format!("; to renew during the pause: `muster cluster renew {cluster}`");
             let renew = if all.any(|it| it.disconnection().is_some()) { "" } else { &renew };
             return (
                 Renewal::Held,
                 "the cluster is paused".to_owned(),
-                format!("muster cluster resume {cluster}{renew}"),
+                format!("`muster cluster resume {cluster}`{renew}"),
             );
         }
         Some(Blocker::Down(other, _)) => format!(
@@ -67,18 +67,18 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
              renew without it: {force}"
         ),
         Some(Blocker::Joining(other)) => {
-            format!("muster describe node {other}; to renew without waiting for it: {force}")
+            format!("`muster describe node {other}`; to renew without waiting for it: {force}")
         }
         Some(Blocker::Unable(..)) => {
             format!(
-                "muster describe node {name}; fix the problem and restart its agent; to renew the others first: \
+                "`muster describe node {name}`; fix the problem and restart its agent; to renew the others first: \
                  {force}"
             )
         }
         Some(Blocker::Busy(..) | Blocker::Waiting(_)) | None => {
             return match state.renewal_failure(node) {
                 Some((problem, _)) => {
-                    let next = format!("muster logs node/{name}; to retry now: muster cluster renew {cluster}");
+                    let next = format!("`muster logs node/{name}`; to retry now: `muster cluster renew {cluster}`");
                     (Renewal::Failed, problem.to_string(), next)
                 }
                 None => only(Renewal::Waiting),

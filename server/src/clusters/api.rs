@@ -5,7 +5,7 @@ pub(crate) mod import;
 
 use muster_proto::admin::v1::{
     ApplyClusterRequest, ApplyClusterResponse, Cluster, ClusterList, CreateClusterRequest, DeleteClusterRequest,
-    ListClustersRequest, ListLocksRequest, LockList, ManifestFiles, RemoveEtcdMemberRequest,
+    ListClustersRequest, ListLocksRequest, LockList, RemoveEtcdMemberRequest,
 };
 use muster_state::{
     ClusterId, NodeName, NodeTokens,
@@ -15,11 +15,7 @@ use tonic::{Request, Response};
 use zeroize::Zeroizing;
 
 use self::apply::{Applied, ApplyClusterParams};
-use super::{create, wire::etcd};
-use super::{
-    create::PkiSource,
-    manifests::{self, ValidatedManifests},
-};
+use super::wire::etcd;
 use crate::api::{
     admin::{
         RpcResult,
@@ -32,6 +28,7 @@ use crate::api::{
 };
 use crate::enrolment::wire::token;
 use crate::{
+    addons,
     context::{OperationError, Server},
     jobs::wire::lock,
     kubernetes, maintenance,
@@ -39,33 +36,14 @@ use crate::{
 };
 
 pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
-    let files = take_contents(request.get_mut().manifests.as_mut());
+    // Taken out of the request for the same reason as in `apply`.
+    let sources = request.get_mut().addons.take();
     let (request, body) = read_mutation(server, request)?;
     let spec = super::wire::parse_spec(body.spec)?;
     maintenance::generations::check_new(&spec, &Default::default())?;
-    let manifests = validate_manifests(files).await?;
-    let id = create::run(server, request.clone(), spec, NodeTokens::default(), PkiSource::Generated).await?;
-    if let Some(manifests) = manifests {
-        manifests.store(server, request, &id).await?;
-    }
+    let addons = addons::wire::parse(sources).await?.unwrap_or_default();
+    let id = Box::pin(apply::create_with_addons(server, &request, (spec, NodeTokens::default()), addons)).await?;
     Ok(Response::new(view(server, &id)))
-}
-
-/// A cluster's manifest files, as pairs of file name and content.
-type Files = Vec<(String, Zeroizing<String>)>;
-
-/// Removes the manifest contents from an API request and returns them.
-///
-/// This keeps them out of the request's hash, which is stored unencrypted. An attacker could
-/// otherwise use the hash to brute-force passwords in the manifests.
-fn take_contents(manifest_files: Option<&mut ManifestFiles>) -> Option<Files> {
-    let files = manifest_files?.files.iter_mut();
-    Some(files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect())
-}
-
-async fn validate_manifests(files: Option<Files>) -> Result<Option<ValidatedManifests>, OperationError> {
-    let Some(files) = files else { return Ok(None) };
-    manifests::check(files).await.map(Some)
 }
 
 pub(crate) async fn apply(
@@ -77,9 +55,11 @@ pub(crate) async fn apply(
         let why = "applying a cluster file, unlike `muster cluster diff`, changes the cluster";
         return Err(refusal_status(&muster_state::Refusal::NeedsAdministrator(why.into())));
     }
-    let files = take_contents(request.get_mut().manifests.as_mut());
-    let mut managed = ManifestFiles { files: std::mem::take(&mut request.get_mut().files) };
-    let managed = take_contents(Some(&mut managed)).into_iter().flatten().collect();
+    // The request's hash is stored unencrypted, and would let an attacker test guesses of passwords in
+    // these fields.
+    let sources = request.get_mut().addons.take();
+    let files = request.get_mut().files.iter_mut();
+    let managed = files.map(|file| (file.name.clone(), Zeroizing::new(std::mem::take(&mut file.content)))).collect();
     let (request, mut body) = read_mutation(server, request)?;
     let tokens = token::parse_node_tokens(&mut body)?;
     let nodes: std::collections::BTreeSet<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
@@ -97,16 +77,12 @@ pub(crate) async fn apply(
         force,
         already_applied,
         files: managed,
+        addons: addons::wire::parse(sources).await?,
         releases,
         options,
     };
-    let manifests = validate_manifests(files).await?;
-    let mut applied = Box::pin(apply::run(server, request.clone(), params)).await?;
+    let applied = Box::pin(apply::run(server, request.clone(), params)).await?;
     let operations = crate::operations::api::requested(server, &request);
-    if let Some(manifests) = manifests {
-        let manifests = if is_preview { manifests.compared_by_name() } else { manifests };
-        apply::manifests(server, request, manifests, &mut applied, body.dry_run).await?;
-    }
     let Applied { cluster, outcome, changes, notes, plan } = applied;
     let now_ms = server.store.now_ms();
     let live = cluster.as_ref().filter(|_| !nodes.is_empty());
@@ -207,23 +183,4 @@ async fn delete_record(
     }
     server.store.propose_for(request, command).await?;
     Ok(is_restored)
-}
-
-#[cfg(test)]
-mod tests {
-    use muster_proto::admin::v1::ManifestFile;
-
-    use super::{ManifestFiles, take_contents};
-
-    #[test]
-    fn manifest_contents_are_removed_from_a_request_before_it_is_hashed() {
-        let left = |content: &str| {
-            let mut manifest_files =
-                ManifestFiles { files: vec![ManifestFile { name: "a".into(), content: content.into() }] };
-            let taken = take_contents(Some(&mut manifest_files)).unwrap();
-            assert_eq!((taken[0].0.as_str(), taken[0].1.as_str()), ("a", content));
-            manifest_files
-        };
-        assert_eq!(left("hunter2"), left("hunter3"));
-    }
 }

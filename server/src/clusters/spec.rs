@@ -12,7 +12,7 @@ use muster_kubeadm::{
 use muster_secrets::pki::file;
 use muster_state::{
     ClusterId, State,
-    record::{Cluster, ClusterSpec, Discovery, ManifestsOutcome, Pool},
+    record::{Cluster, ClusterSpec, Discovery, Pool},
 };
 
 use crate::context::OperationError;
@@ -130,10 +130,6 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
     }
     warnings.extend(shared_cas(cluster));
     warnings.extend(credentials_warning(cluster, now_ms));
-    if cluster.manifests().is_some_and(|manifests| matches!(manifests.outcome, ManifestsOutcome::Failed(_))) {
-        let name = &cluster.spec.name;
-        warnings.push(format!("its manifests could not be applied: see `muster describe cluster {name}`"));
-    }
     if !cluster.configuration.is_changing_endpoint() {
         warnings.extend(cluster.why_endpoint_is_needed().map(|why| why.to_string()));
     }

@@ -4,16 +4,13 @@ pub mod condition;
 pub mod etcd;
 
 use muster_kubeadm::cross_field_validation::check_node_name;
-use muster_proto::admin::v1::{
-    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, ManifestsStatus,
-    manifests_status::State as ManifestsState,
-};
+use muster_proto::admin::v1::{CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec};
 use muster_proto::cluster::v1::Kubernetes as WireKubernetes;
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
     ClusterId, NodeName, Refusal, State,
     limits::POOLS_MAX,
-    record::{Cluster, ClusterSpec, Credentials, ManifestsOutcome, Node, Role},
+    record::{Cluster, ClusterSpec, Credentials, Node, Role},
 };
 
 use super::spec;
@@ -123,7 +120,7 @@ fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         renewals_restored: false,
         spec_with_local_changes: None,
         workers_only: cluster.workers_only.clone(),
-        manifests: manifests(cluster),
+        addons: cluster.addons.iter().map(|addon| crate::addons::wire::render(state, cluster, addon)).collect(),
         issues_certificates: cluster.issues_certificates(),
         configuration: cluster.initialised.then(|| maintenance::wire::configuration(state, cluster)),
         maintenance: maintenance::wire::of_cluster(state, cluster, now_ms),
@@ -131,24 +128,6 @@ fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
         restore: crate::restore::wire::status(state, cluster, now_ms),
         snapshots: etcd_backup::wire::render_all(state, cluster),
     }
-}
-
-/// Renders the file names of a cluster's manifests and whether they have been applied. The content
-/// is omitted.
-fn manifests(cluster: &Cluster) -> Option<ManifestsStatus> {
-    let manifests = cluster.manifests()?;
-    let (outcome, message) = match &manifests.outcome {
-        ManifestsOutcome::Applied => (ManifestsState::Applied, String::new()),
-        ManifestsOutcome::Failed(why) => (ManifestsState::Failed, why.clone()),
-        ManifestsOutcome::Waiting if !cluster.initialised => {
-            (ManifestsState::Waiting, "the cluster has no control plane yet".to_owned())
-        }
-        ManifestsOutcome::Waiting => {
-            (ManifestsState::Waiting, "waiting for Muster to connect to the cluster's API".to_owned())
-        }
-    };
-    let (files, objects, since) = (manifests.files.clone(), manifests.objects, timestamp(manifests.since_ms));
-    Some(ManifestsStatus { files, objects, state: outcome.into(), message, since })
 }
 
 /// Converts an imported cluster's stored credentials to their API message: the API server address,

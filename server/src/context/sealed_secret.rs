@@ -22,8 +22,8 @@ pub enum Secret<'a> {
     Credentials(&'a ClusterId),
     /// The secret part of a bootstrap token.
     BootstrapToken(&'a ClusterId, &'a TokenId),
-    /// The manifests of a cluster.
-    Manifests(&'a ClusterId),
+    /// The objects of a cluster's add-on, by its name.
+    Addon(&'a ClusterId, &'a str),
     /// The files that Muster manages on a cluster's nodes. The secret's revision is the number of
     /// the configuration generation that contains them.
     ManagedFiles(&'a ClusterId),
@@ -41,7 +41,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::CertificateKey(cluster) => Self::CertificateKey(cluster),
             SecretName::Credentials(cluster) => Self::Credentials(cluster),
             SecretName::BootstrapToken(cluster, token) => Self::BootstrapToken(cluster, token),
-            SecretName::Manifests(cluster) => Self::Manifests(cluster),
+            SecretName::Addon(cluster, name) => Self::Addon(cluster, name),
             SecretName::ManagedFiles(cluster, _) | SecretName::SnapshotFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
             SecretName::FileHashKey(cluster) => Self::FileHashKey(cluster),
@@ -57,7 +57,7 @@ impl Secret<'_> {
             Self::CertificateKey(cluster) => (cluster.as_str(), "certificate-key", "certificate-key"),
             Self::Credentials(cluster) => (cluster.as_str(), "credentials", "kubeconfig"),
             Self::BootstrapToken(cluster, token) => (cluster.as_str(), "bootstrap-token", token.as_str()),
-            Self::Manifests(cluster) => (cluster.as_str(), "manifests", "manifests"),
+            Self::Addon(cluster, name) => (cluster.as_str(), "add-on", name),
             Self::ManagedFiles(cluster) => (cluster.as_str(), "managed-files", "files"),
             Self::SnapshotKey(cluster, id) => (cluster.as_str(), "snapshot-key", id),
             Self::FileHashKey(cluster) => (cluster.as_str(), "file-hash-key", "file-hash-key"),

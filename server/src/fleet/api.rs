@@ -129,9 +129,11 @@ fn nodes_by_phase(state: &State, cluster: &str, scope: &UserScope) -> Vec<PhaseC
     };
     let mut counts: BTreeMap<(Option<Role>, Phase, bool), usize> = BTreeMap::new();
     for node in state.nodes.values().filter(is_in_scope).filter(|node| scope.includes_node(state, node)) {
-        *counts
-            .entry((node.placement().map(|placement| placement.role), node.phase, node.disconnection().is_some()))
-            .or_default() += 1;
+        let is_disconnected = node.disconnection().is_some();
+        // The Node of a machine that is off becomes NotReady.
+        let was_ready = is_disconnected && state.node_problem(node) == Some(muster_state::NodeProblem::NotReady);
+        let phase = if was_ready { Phase::Ready } else { node.phase };
+        *counts.entry((node.placement().map(|placement| placement.role), phase, is_disconnected)).or_default() += 1;
     }
     let line = |((role, phase, disconnected), total): ((Option<Role>, Phase, bool), usize)| PhaseCount {
         role: role.map(|role| role.to_string()).unwrap_or_default(),

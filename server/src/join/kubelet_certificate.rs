@@ -1,5 +1,5 @@
 //! Issues a kubelet's client certificate in advance, so that `kubeadm join` does not have to wait
-//! for a CSR to be approved.
+//! for a CSR to be approved. Also replaces one that has expired.
 
 use std::time::Duration;
 
@@ -33,8 +33,8 @@ pub struct KubeletCertificateParams {
 /// comes from the node's record.
 ///
 /// # Errors
-/// Returns [`SignError::Refused`] if the node is not starting a join, or if a Ready Node already
-/// has its name.
+/// Returns [`SignError::Refused`] if the node is neither starting a join nor being repaired, or if
+/// a Ready Node already has the name of a joining one.
 pub async fn issue(server: &Server, params: KubeletCertificateParams) -> Result<Bytes, SignError> {
     let keys = server.keys()?;
     let KubeletCertificateParams { node, key, attempt, csr } = params;

@@ -112,7 +112,9 @@ pub(super) fn for_node(cluster: &Cluster, node: &Node, placement: &Placement) ->
         required.image_repository =
             text(&fields.cluster["imageRepository"]).unwrap_or_else(|| IMAGE_REPOSITORY.to_owned());
         required.components = components(spec, is_control_plane);
-        required.images = cluster.manifests().map(|manifests| manifests.images.clone()).unwrap_or_default();
+        // The tool that has taken over an add-on may have changed its images.
+        let images = cluster.addons.iter().filter(|it| !it.is_handed_over).flat_map(|it| &it.content.node_images);
+        required.images = images.take(muster_state::limits::ADDON_IMAGES_MAX).cloned().collect();
     }
     if is_unpatched {
         required.resolv_conf = kubelet_flag("resolv-conf").or_else(|| text(&kubelet["resolvConf"])).unwrap_or_default();

@@ -41,7 +41,7 @@ const NAMED_MAX: usize = 3;
 type Conditions = BTreeMap<ClusterCondition, Condition>;
 
 /// Returns the interval between probes, which is shorter for an unhealthy cluster.
-pub(super) const fn interval(is_healthy: bool) -> Duration {
+pub(crate) const fn interval(is_healthy: bool) -> Duration {
     Duration::from_secs(if is_healthy { 10 } else { 4 })
 }
 

@@ -75,11 +75,13 @@ pub(crate) async fn object(client: &Client, path: &str) -> Result<Value, LinkErr
 async fn exchange(
     client: &Client,
     (method, path): (Method, &str),
-    (header, media_type): (&str, &str),
+    headers: &[(&str, &str)],
     body: Vec<u8>,
     within: Duration,
 ) -> Result<Response<Vec<u8>>, LinkError> {
-    let request = Request::builder().method(&method).uri(path).header(header, media_type).body(body.into());
+    let request = Request::builder().method(&method).uri(path);
+    let request =
+        headers.iter().fold(request, |request, (name, value)| request.header(*name, *value)).body(body.into());
     let request = request.map_err(|err| LinkError::failing(err.to_string()))?;
     let exchange = async {
         let (head, body) = client.send(request).await?.into_parts();
@@ -100,7 +102,7 @@ pub(super) enum Readiness {
 
 /// Queries an API server's `/readyz` endpoint.
 pub(super) async fn readiness(client: &Client) -> Result<Readiness, LinkError> {
-    let response = exchange(client, (Method::GET, "/readyz"), ("accept", "*/*"), Vec::new(), READYZ_TIMEOUT).await?;
+    let response = exchange(client, (Method::GET, "/readyz"), &[("accept", "*/*")], Vec::new(), READYZ_TIMEOUT).await?;
     if response.status().is_success() {
         return Ok(Readiness::Ready);
     }
@@ -151,8 +153,23 @@ impl JsonResponse {
 /// code.
 pub(crate) async fn send(client: &Client, method: Method, path: &str, body: &Value) -> Result<JsonResponse, LinkError> {
     let media_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
-    let sent = exchange(client, (method, path), ("content-type", media_type), body.to_string().into(), REQUEST_TIMEOUT);
-    Ok(sent.await?.into())
+    let headers = [("content-type", media_type)];
+    Ok(exchange(client, (method, path), &headers, body.to_string().into(), REQUEST_TIMEOUT).await?.into())
+}
+
+/// Sends a request with an optional content type and body. The response has only the object's metadata,
+/// if the API server supports that. The caller must check the status code.
+pub(crate) async fn send_for_metadata(
+    client: &Client,
+    method: Method,
+    path: &str,
+    body: Option<(&str, &Value)>,
+) -> Result<JsonResponse, LinkError> {
+    let accept = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io,application/json";
+    let (media_type, body) =
+        body.map_or((JSON, Vec::new()), |(media_type, body)| (media_type, body.to_string().into()));
+    let headers = [("accept", accept), ("content-type", media_type)];
+    Ok(exchange(client, (method, path), &headers, body, REQUEST_TIMEOUT).await?.into())
 }
 
 /// Converts an object to one of k8s-openapi's types. Use this function for every conversion: each
@@ -187,10 +204,21 @@ pub(crate) async fn find(client: &Client, path: &str) -> Result<Option<Value>, L
     find_as(client, path, JSON).await
 }
 
+/// Gets the resources of an API version, such as `/apis/apps/v1`. Returns `None` if it is not served,
+/// which the API server reports in plain text.
+pub(crate) async fn discover(client: &Client, path: &str) -> Result<Option<Value>, LinkError> {
+    let response = exchange(client, (Method::GET, path), &[("accept", JSON)], Vec::new(), REQUEST_TIMEOUT).await?;
+    match JsonResponse::from(response) {
+        answer if answer.code == 404 => Ok(None),
+        answer if answer.code == 200 && answer.body.is_object() => Ok(Some(answer.body)),
+        answer => Err(answer.into_error()),
+    }
+}
+
 async fn find_as(client: &Client, path: &str, accept: &str) -> Result<Option<Value>, LinkError> {
     let within = if path.contains("limit=") { SLOW_LIST_TIMEOUT } else { REQUEST_TIMEOUT };
     let answer =
-        JsonResponse::from(exchange(client, (Method::GET, path), ("accept", accept), Vec::new(), within).await?);
+        JsonResponse::from(exchange(client, (Method::GET, path), &[("accept", accept)], Vec::new(), within).await?);
     match answer.code {
         404 if answer.body["kind"] == "Status" => Ok(None),
         200 if answer.body.is_object() => Ok(Some(answer.body)),

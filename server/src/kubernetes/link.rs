@@ -25,7 +25,6 @@ use super::{
     error::LinkError,
     etcd_data::{self, HighestRevision},
     http_calls::{Readiness, readiness},
-    manifests,
     nodes::{self, NodeWatch},
     rbac_install,
     route::Destination,
@@ -33,7 +32,7 @@ use super::{
     task::Shared,
     token_drift, tokens,
 };
-use crate::maintenance;
+use crate::{addons, maintenance};
 
 /// The interval between checks that the API server is ready and accepts Muster's credentials.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -156,7 +155,8 @@ impl Link<'_> {
                 Box::pin(tokens::reconcile(client.clone(), server, id)),
                 Box::pin(certificates::reconcile(client.clone(), server, id)),
                 Box::pin(token_drift::reconcile(client.clone(), server, id)),
-                Box::pin(manifests::reconcile(server, id)),
+                Box::pin(addons::kubernetes::reconcile(server, id)),
+                Box::pin(addons::kubernetes::monitor(&client, server, id, &shared.nodes)),
                 Box::pin(settings::run(&client, server, id)),
                 Box::pin(maintenance::kubernetes::reconcile(&client, server, id, &shared.nodes)),
                 Box::pin(maintenance::kubernetes::publish::reconcile(&client, server, id)),

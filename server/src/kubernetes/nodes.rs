@@ -44,6 +44,10 @@ const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
 type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
+/// The reason that containerd and CRI-O report while they have no network configuration. The
+/// kubelet repeats it in the message of the Node's Ready condition.
+pub(crate) const NO_NETWORK_PLUGIN: &str = "NetworkPluginNotReady";
+
 /// The cached Nodes of a cluster, by name.
 pub(super) type Nodes = BTreeMap<String, CachedNode>;
 
@@ -85,6 +89,12 @@ impl NodeCache {
     /// Returns the Nodes, unless the watch is down.
     pub(super) fn current(&self) -> Option<&Nodes> {
         self.is_watching.as_ref()?.load(Ordering::Relaxed).then_some(&self.nodes)
+    }
+
+    /// Returns the Nodes whose kubelet runs, but reports that it has no network plugin.
+    pub(crate) fn without_network_plugin(&self) -> BTreeSet<String> {
+        let nodes = self.nodes.iter().filter(|(_, node)| node.status.message.contains(NO_NETWORK_PLUGIN));
+        nodes.map(|(name, _)| name.clone()).collect()
     }
 
     /// Returns the Nodes that are not Ready or are cordoned, unless the watch is down.

@@ -93,12 +93,7 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
     let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
     settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;
-    // No object depends on another, and every join waits for all of them.
-    let applied = objects.iter().map(|object| async {
-        let named = |error| format!("{} {}: {error}", text(&object["kind"]), text(&object["metadata"]["name"]));
-        put(&client, &path(object), object).await.map_err(named)
-    });
-    join_all(applied).await.into_iter().collect::<Result<(), String>>().map_err(failing)?;
+    put_all(&client, &objects).await.map_err(failing)?;
     for applied in binds_users.then_some(Applied::UserBindings).into_iter().chain([Applied::Rbac]) {
         server.store.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
     }
@@ -109,6 +104,27 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
         tokio::time::sleep(PROPAGATION.0).await;
     }
     Ok(())
+}
+
+/// Applies RBAC objects concurrently, because none depends on another and every join waits for all of them.
+pub(super) async fn put_all(client: &Client, objects: &[Value]) -> Result<(), String> {
+    let applied = objects.iter().map(|object| async {
+        let named = |error| format!("{} {}: {error}", text(&object["kind"]), text(&object["metadata"]["name"]));
+        put(client, &path(object), object).await.map_err(named)
+    });
+    join_all(applied).await.into_iter().collect()
+}
+
+/// Applies the role bindings for the groups of Muster users, and records that in the state.
+///
+/// # Errors
+/// Returns a message if connecting, applying the bindings or committing the result fails.
+pub async fn bind_users(server: &Server, cluster: &Cluster) -> Result<(), String> {
+    let identity = Identity::Administrator("binding the users' groups");
+    let client = super::access::connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
+    put_all(&client, &user_rbac::bindings()).await?;
+    let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::UserBindings };
+    server.store.propose(done).await.map_err(|err| err.to_string())
 }
 
 /// Applies the RBAC objects that bootstrap tokens need. Skips objects that are already correct.
@@ -143,7 +159,7 @@ fn path(object: &Value) -> String {
 }
 
 /// Applies an object with server-side apply.
-pub(super) async fn put(client: &Client, path: &str, object: &Value) -> Result<(), LinkError> {
+async fn put(client: &Client, path: &str, object: &Value) -> Result<(), LinkError> {
     let body = Zeroizing::new(object.to_string().into_bytes());
     raw(client, Method::PATCH, &format!("{path}?{OWNER}"), Some(("application/apply-patch+yaml", body))).await.map(drop)
 }

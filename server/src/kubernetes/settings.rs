@@ -25,7 +25,7 @@ use super::{
     cluster_info,
     error::{LinkError, optional},
     http_calls::{find, get, or_empty, parse, raw, since_epoch},
-    manifests,
+    rbac_install,
 };
 use crate::{clock::now_ms, context::Server, store::StateStore};
 
@@ -191,7 +191,7 @@ pub async fn restore_renewals(server: &Server, cluster: &Cluster) -> Result<(), 
     let client = connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
     let mut binding = renewals_binding();
     binding["metadata"]["annotations"] = json!({ RESTORED: "true" });
-    manifests::apply(&client, [binding].into_iter()).await
+    rbac_install::put_all(&client, &[binding]).await
 }
 
 /// Records an event that reports corrected cluster settings. `set_again` describes the corrections;

@@ -15,6 +15,7 @@ mod kubeconfig_handlers;
 mod maintenance;
 mod rbac_install;
 mod real;
+mod real_addons;
 mod real_import;
 mod real_strict;
 mod resources;

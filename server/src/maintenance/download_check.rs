@@ -51,17 +51,12 @@ pub(crate) async fn run(
     let package_repository = spec.kubernetes.package_repository.clone();
     let command = CheckUpdate { cluster: cluster.clone(), releases: releases.to_vec(), package_repository };
     let started: BTreeSet<JobId> = match server.store.propose(command).await {
-        Ok((first, last)) => (first..=last).map(JobId::numbered).collect(),
+        Ok(numbers) => await_jobs(server, cluster, numbers).await,
         Err(error) => {
             let warnings = vec![format!("downloads were not checked: {error}")];
             return DownloadCheck { blockers: Vec::new(), warnings };
         }
     };
-    let all_ended = |state: &State| {
-        state.nodes_of(cluster).flat_map(Node::open_jobs).all(|job| !started.contains(&job.id)).then_some(())
-    };
-    // After a timeout or a shutdown, the missing results are reported as such.
-    let _ = timeout(ANSWER_TIMEOUT, server.store.until_in_cluster(cluster, all_ended)).await;
     let mut results = Results::default();
     server.store.read(|state| {
         let Some(record) = state.clusters.get(cluster) else { return };
@@ -73,6 +68,17 @@ pub(crate) async fn run(
         }
     });
     results.summarize()
+}
+
+/// Waits for the checks with the numbers from `first` to `last`, and returns their IDs. Some may
+/// still be open after a timeout or a shutdown.
+pub(crate) async fn await_jobs(server: &Server, cluster: &ClusterId, (first, last): (u64, u64)) -> BTreeSet<JobId> {
+    let started: BTreeSet<JobId> = (first..=last).map(JobId::numbered).collect();
+    let all_ended = |state: &State| {
+        state.nodes_of(cluster).flat_map(Node::open_jobs).all(|job| !started.contains(&job.id)).then_some(())
+    };
+    let _ = timeout(ANSWER_TIMEOUT, server.store.until_in_cluster(cluster, all_ended)).await;
+    started
 }
 
 /// The download check results of all machines.

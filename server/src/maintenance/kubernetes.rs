@@ -5,7 +5,7 @@ mod addon_changes;
 mod blocking_pods;
 pub(crate) mod drain;
 pub(crate) mod encryption;
-mod gates;
+pub(crate) mod gates;
 pub(crate) mod plan;
 mod pod;
 pub(crate) mod preflight;

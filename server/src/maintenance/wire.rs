@@ -98,11 +98,11 @@ pub fn configuration(state: &State, cluster: &Cluster) -> ClusterConfiguration {
 }
 
 fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
-    let resume = format!("muster cluster resume {}", cluster.spec.name);
+    let resume = format!("`muster cluster resume {}`", cluster.spec.name);
     let render = |reason: &PauseReason| {
         let next = match reason {
             PauseReason::MayExist => format!(
-                "if it is running, approve one of its control planes, then: muster node adopt NAME; only if it was never created: {resume}"
+                "if it is running, approve one of its control planes, then: `muster node adopt NAME`; only if it was never created: {resume}"
             ),
             PauseReason::RolledBack => {
                 format!(
@@ -110,19 +110,19 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
                      current cluster file, then: {resume}"
                 )
             }
-            PauseReason::Restoring => format!("to follow the restore: muster cluster restore {}", cluster.spec.name),
+            PauseReason::Restoring => format!("to follow the restore: `muster cluster restore {}`", cluster.spec.name),
             PauseReason::Restored if state.nodes_ahead(cluster).next().is_some() => {
-                "the backup is older than the cluster; apply the current cluster file: muster cluster apply -f FILE"
+                "the backup is older than the cluster; apply the current cluster file: `muster cluster apply -f FILE`"
                     .to_owned()
             }
             PauseReason::Restored => {
                 format!(
-                    "apply the current cluster file: muster cluster apply -f FILE; if the backup is current: {resume}"
+                    "apply the current cluster file: `muster cluster apply -f FILE`; if the backup is current: {resume}"
                 )
             }
             PauseReason::DataChanged => format!(
-                "to return to the last good snapshot: muster cluster restore {0}; to keep the data, as after a manual \
-                 restore: muster cluster accept-data {0}",
+                "to return to the last good snapshot: `muster cluster restore {0}`; to keep the data, as after a manual \
+                 restore: `muster cluster accept-data {0}`",
                 cluster.spec.name
             ),
             PauseReason::ClockMismatch => {
@@ -305,7 +305,7 @@ impl WaitFormatter<'_> {
 
     fn addon_wait(&self) -> &str {
         let problem = self.cluster.maintenance.gate.addons.as_ref();
-        problem.map_or("checking that kube-proxy and CoreDNS have rolled out", |problem| &problem.message)
+        problem.map_or("checking that the add-ons have rolled out", |problem| &problem.message)
     }
 
     fn through_link(&self, what: &str) -> String {
@@ -346,7 +346,7 @@ impl WaitFormatter<'_> {
     /// Returns the command that a user should run to unblock maintenance. `wait` is the reason why
     /// it is blocked.
     fn suggested_command(&self, wait: Wait) -> String {
-        let cancel = format!("muster cluster cancel {}", self.cluster.spec.name);
+        let cancel = format!("`muster cluster cancel {}`", self.cluster.spec.name);
         let has_local_changes = |at: usize| {
             let job = self.maintenance_plan.nodes[at].jobs.iter().rfind(|job| job.is_maintenance());
             job.is_some_and(|job| job.kind.prepares_update())
@@ -357,27 +357,29 @@ impl WaitFormatter<'_> {
         match wait {
             Wait::Failed(at) if is_draining(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
-                format!("fix the Pod or repeat the command with other drain options, then: muster node retry {node}")
+                format!("fix the Pod or repeat the command with other drain options, then: `muster node retry {node}`")
             }
             Wait::Failed(at) if self.maintenance_plan.view.machines[at].leaving.is_some() => {
                 let node = self.maintenance_plan.nodes[at].label();
-                format!("muster logs {node}, and once it is fixed: muster node remove {node}")
+                format!("`muster logs {node}`, and once it is fixed: `muster node remove {node}`")
             }
             Wait::Failed(at) if has_local_changes(at) => format!(
-                "muster cluster describe {} prints the lines that keep the local changes; --overwrite-drift discards them",
+                "to print the lines that keep the local changes: `muster cluster describe {}`; --overwrite-drift discards them",
                 self.cluster.spec.name
             ),
             Wait::Failed(at) if configures => format!(
-                "correct the cluster file and apply it; or fix the node, then: muster node retry {}",
+                "correct the cluster file and apply it; or fix the node, then: `muster node retry {}`",
                 self.maintenance_plan.nodes[at].label()
             ),
             Wait::Failed(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
-                format!("muster logs {node}, and once it is fixed: muster node retry {node}")
+                format!("`muster logs {node}`, and once it is fixed: `muster node retry {node}`")
             }
-            Wait::PublicationFailed => "correct the cluster file, then: muster cluster apply -f FILE".to_owned(),
-            Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: muster cluster apply -f FILE"),
-            Wait::LeftBehind(_) => "muster node uncordon NAME if the node works, or: muster node skip NAME".to_owned(),
+            Wait::PublicationFailed => "correct the cluster file, then: `muster cluster apply -f FILE`".to_owned(),
+            Wait::NodeAhead => format!("{cancel}, then apply the current cluster file: `muster cluster apply -f FILE`"),
+            Wait::LeftBehind(_) => {
+                "if the node works: `muster node uncordon NAME`; otherwise: `muster node skip NAME`".to_owned()
+            }
             Wait::Snapshot => format!("fix the problem, or: {cancel}, and start again with --no-snapshot"),
             _ => format!("upgrade those members by hand, or: {cancel}"),
         }

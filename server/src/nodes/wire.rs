@@ -14,7 +14,7 @@ use muster_proto::enrolment::v1::Phase as WirePhase;
 use muster_state::{
     ClusterId, Digest, NodeProblem, Phase, State,
     configuration::Digests,
-    facts::{Finding, Preflight},
+    facts::Preflight,
     record::{self, ApprovalStatus, ClusterSpec, Disconnection, Job, JobState, LastFailure, Node, Role, StreamEnd},
 };
 
@@ -56,7 +56,10 @@ pub fn render_with(state: &State, node: &Node, digests: &mut Digests) -> Wire {
 /// reports are not checked.
 pub fn for_verdict(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     let mut rendered = render_record(state, node, digests);
-    if node.phase != Phase::Ready {
+    if node.phase == Phase::Ready {
+        let findings = Some(state.findings(node)).filter(|all| !all.is_empty());
+        rendered.preflight = findings.map(|findings| Json(Preflight { findings, ..Preflight::default() }));
+    } else {
         (rendered.facts, rendered.preflight) = (Some(Json(node.facts.clone())), preflight(state, node).map(Json));
     }
     rendered
@@ -139,22 +142,13 @@ fn device_key(state: &State, node: &Node) -> String {
     format!("{} in its {location}{note}", device.proved.key)
 }
 
-/// Returns the node's preflight report, with an added warning if another node has the same machine
-/// id.
+/// Returns the node's preflight report, with the findings of the servers.
 fn preflight(state: &State, node: &Node) -> Option<Preflight> {
     // A viewer could test guesses of a weak key against its fingerprint.
-    let mut report = Preflight { encryption_keys: Vec::new(), ..node.preflight.clone()? };
-    if node.phase == Phase::Installing {
-        // The findings describe the machine before its installation, such as a missing kubeadm.
-        report.findings.clear();
-    }
-    let shared = state.shared_machine_id(node);
-    report.findings.extend(shared.map(|shared| Finding {
-        check: "MachineIdShared".into(),
-        message: shared.to_string(),
-        fatal: false,
-    }));
-    Some(report)
+    Some(
+        Preflight { encryption_keys: Vec::new(), findings: state.findings(node), ..node.preflight.clone()? }
+            .displayed(),
+    )
 }
 
 /// Converts a phase to the protobuf value of the same name. A test checks that every phase has one.

@@ -137,7 +137,7 @@ impl<'a> Renderer<'a> {
         wire.stage = status.stage().as_str_name().to_lowercase();
         if status.blocked {
             (wire.stopped, wire.transient) = (status.message.clone(), true);
-            wire.next = format!("fix the problem, then: muster cluster restore {}", cluster.spec.name);
+            wire.next = format!("fix the problem, then: `muster cluster restore {}`", cluster.spec.name);
         }
         wire.waits.extend(Some(status.message).filter(|message| !message.is_empty()));
     }

@@ -53,7 +53,7 @@ pub(super) fn plan(state: &State, cluster: &Cluster, snapshot: &Snapshot, unreac
         stopped: sorted(&mut state.old_control_planes(cluster)),
         unreachable,
         joining: sorted(&mut state.control_planes(&cluster.id).filter(|node| Some(&node.id) != target)),
-        warnings: warnings(cluster, snapshot),
+        warnings: [warnings(cluster, snapshot), state.plan_warnings(state.control_planes(&cluster.id))].concat(),
     }
 }
 
@@ -77,5 +77,10 @@ fn warnings(cluster: &Cluster, snapshot: &Snapshot) -> Vec<String> {
         (false, true) => Some("etcd holds other or older data than before, and all of that data is replaced"),
         (false, false) => None,
     };
-    [of_data.map(str::to_owned), of_version, of_generation, of_rollout].into_iter().flatten().collect()
+    let addons: Vec<String> =
+        cluster.addons_after(snapshot.taken_ms).map(|it| format!("{} (revision {})", it.name, it.revision())).collect();
+    let of_addons = (!addons.is_empty()).then(|| {
+        format!("these add-ons have changed since the snapshot, and are applied again: {}", addons.join(", "))
+    });
+    [of_data.map(str::to_owned), of_version, of_generation, of_rollout, of_addons].into_iter().flatten().collect()
 }

@@ -44,10 +44,7 @@ impl Action {
             Command::UpdateCluster(it) => it.describe(state, &cluster(&it.id)),
             Command::DeleteCluster(it) => msg::cluster(&cluster(&it.id)),
             Command::SetCredentials(it) => msg::cluster(&cluster(&it.cluster)),
-            Command::SetManifests(it) => msg::manifest_files(
-                &Message::list(it.files.iter().map(|file| msg::quoted(file))),
-                &cluster(&it.cluster),
-            ),
+            Command::SetAddons(it) => it.describe(&cluster(&it.cluster).to_message()),
             Command::ReleaseClusterCertificate(it) => {
                 by = it.caller.to_message();
                 it.describe(&cluster(&it.cluster), state.now_ms)
@@ -154,6 +151,8 @@ impl Action {
             | Command::AdvanceInstall(_)
             | Command::AdvanceRestore(_)
             | Command::CheckUpdate(_)
+            | Command::CheckImages(_)
+            | Command::RecordAddon(_)
             | Command::CheckVirtualIp(_)
             | Command::RecordApplied(_)
             | Command::RecordDrain(_)

@@ -3,6 +3,7 @@
 //! only when commands are applied.
 
 pub(crate) mod commands;
+mod kubelet;
 pub(crate) mod messages;
 pub(crate) mod operation;
 

@@ -198,6 +198,7 @@ commands! {
     MaintainNodes: Changes -> (),
     AdvanceMaintenance: Changes -> (),
     CheckUpdate: Changes -> (u64, u64),
+    CheckImages: Changes -> (u64, u64),
     CheckVirtualIp: Changes -> (u64, u64),
     ReplaceCertificateKey: Changes -> (),
     ReleaseLock: Spares -> (),
@@ -228,7 +229,8 @@ commands! {
     CompareTokens: Changes -> (),
     AdvanceCertsSecret: Changes -> (),
     SetCredentials: Changes -> (),
-    SetManifests: Adds -> (),
+    SetAddons: Adds -> (),
+    RecordAddon: Changes -> (),
     RecordApplied: Changes -> (),
     RecordDrain: Changes -> (),
     RecordHealth: Changes -> (),
@@ -268,6 +270,7 @@ commands! {
     RecordProbe: Changes -> (),
 }
 
+pub use crate::addons::commands::{RecordAddon, SetAddons};
 pub use crate::artifacts::commands::{AddArtifact, DeleteArtifact, RecordArtifactCopies};
 pub use crate::certificate_renewal::commands::RenewCertificates;
 pub use crate::clusters::commands::Applied;
@@ -277,7 +280,6 @@ pub use crate::clusters::commands::RecordApplied;
 pub use crate::clusters::commands::RecordHealth;
 pub use crate::clusters::commands::RenewCaCertificates;
 pub use crate::clusters::commands::SetCredentials;
-pub use crate::clusters::commands::SetManifests;
 pub use crate::clusters::commands::create_cluster::CreateCluster;
 pub use crate::clusters::commands::update_cluster::UpdateCluster;
 pub use crate::configuration::commands::{Publication, RecordConfigMapDrift, RecordPublication};
@@ -347,7 +349,7 @@ pub use crate::maintenance::commands::RecordClusterVersion;
 pub use crate::maintenance::commands::RecordDrain;
 pub use crate::maintenance::commands::RecordInspection;
 pub use crate::maintenance::commands::advance_maintenance::{AdvanceMaintenance, MaintenanceMove};
-pub use crate::maintenance::commands::check_update::CheckUpdate;
+pub use crate::maintenance::commands::check_update::{CheckImages, CheckUpdate};
 pub use crate::maintenance::commands::maintain_nodes::MaintainNodes;
 pub use crate::maintenance::commands::maintain_nodes::NodeAction;
 pub use crate::maintenance::commands::record_automatic_plan::RecordAutomaticPlan;

@@ -271,7 +271,7 @@ impl State {
             return configuration.pending.iter().map(|generation| generation.number).collect();
         }
         let has_drift = || {
-            !configuration.config_map_drift.is_empty()
+            configuration.config_map_drift.iter().any(|it| !it.component.is_workload())
                 || self
                     .nodes_of(&cluster.id)
                     .any(|node| !node.local_changes().is_empty() || node.may_need_repair(cluster))

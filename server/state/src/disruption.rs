@@ -107,7 +107,9 @@ impl Disruption {
             K::Inspect | K::TakeSnapshot | K::CheckUpdate | K::CheckVirtualIp | K::PrepareImages | K::PrepareUpdate => {
                 None
             }
-            K::PrepareRestore | K::DiscardRestore | K::InstallSoftware => None,
+            // The kubelet that it restarts does not work.
+            K::ReissueKubeletCertificate => None,
+            K::PrepareRestore | K::DiscardRestore | K::InstallSoftware | K::ImportImages => None,
             K::Init | K::JoinPrepare | K::JoinEtcd | K::JoinFinish | K::JoinWhole | K::JoinWorker => None,
             K::WaitReady | K::Reset | K::Adopt | K::Restore => None,
         }

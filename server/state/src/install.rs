@@ -7,6 +7,7 @@
 
 pub(crate) mod commands;
 mod etcd_guard;
+mod images;
 pub(crate) mod messages;
 pub(crate) mod operation;
 pub mod record;

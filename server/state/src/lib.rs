@@ -34,6 +34,7 @@
 #![deny(clippy::disallowed_types, clippy::disallowed_methods, reason = "see clippy.toml")]
 #![deny(clippy::wildcard_enum_match_arm, reason = "every match must handle a new variant explicitly")]
 
+mod addons;
 mod artifacts;
 pub mod audit;
 mod certificate_renewal;

@@ -218,13 +218,11 @@ pub const CERTIFICATES_FRESH_MS: u64 = 90 * 60 * 1000;
 /// The maximum size of a sealed kubeconfig with one server and one user, in bytes. With a CA bundle
 /// and an RSA-4096 key it takes 20 KiB.
 pub const CREDENTIALS_MAX: usize = 64 * 1024;
-/// The maximum number of manifest files per cluster. Their names are stored in the cluster's
-/// record.
-pub const MANIFEST_FILES_MAX: usize = 64;
-/// The maximum number of images from a cluster's manifests that machines pull before they join.
-pub const MANIFEST_IMAGES_MAX: usize = 16;
-/// The maximum length of an image reference, in bytes.
-pub const IMAGE_BYTES_MAX: usize = 256;
+/// The maximum number of images that are recorded for one add-on, and that machines pull before they join.
+pub const ADDON_IMAGES_MAX: usize = 64;
+/// The maximum number of workloads in an add-on, and of objects that one change prunes or recreates.
+/// Their names must fit into one log entry with the add-on's content.
+pub const ADDON_LIST_MAX: usize = 100;
 
 /// The remaining lifetime below which a needed bootstrap token is renewed, in milliseconds. The
 /// slowest join that kubeadm's timeouts allow takes 23 minutes.

@@ -236,7 +236,7 @@ impl State {
         };
         let record = &cluster.maintenance;
         let has_task = self.open_operations(&cluster.id).any(|operation| operation.kind.job().is_some())
-            || self.control_planes(&cluster.id).any(|node| self.task(node, now_ms).is_some());
+            || self.has_task(cluster, now_ms);
         if record.running().is_none()
             && record.cordon_check.is_none()
             && !has_task

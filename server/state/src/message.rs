@@ -77,6 +77,7 @@ mod common;
 pub(crate) mod msg {
     pub(crate) use super::common::*;
     pub(crate) use crate::{
+        addons::messages::*,
         artifacts::messages::*,
         audit::messages::*,
         certificate_renewal::messages::*,
@@ -104,6 +105,7 @@ pub(crate) mod msg {
 
 fn render(code: &str, arguments: &[Message]) -> Option<String> {
     [
+        crate::addons::messages::render,
         crate::artifacts::messages::render,
         audit::messages::render,
         fleet::messages::render,

@@ -2,6 +2,7 @@
 
 pub(crate) mod commands;
 pub(crate) mod derive_phase;
+mod findings;
 pub(crate) mod health;
 pub(crate) mod messages;
 pub(crate) mod power;

@@ -2,11 +2,11 @@
 
 pub mod event;
 
+pub use crate::addons::record::{Addon, AddonContent, AddonInputs, AddonPhase};
 pub use crate::artifacts::StoredArtifact;
 pub use crate::audit::record::{AuditExport, AuditLog, AuditRecord};
 pub use crate::clusters::record::api_access::{CsrRecord, Hold, LinkCondition, LinkStatus};
 pub use crate::clusters::record::condition::{ClusterHealth, Condition};
-pub use crate::clusters::record::manifests::{Manifests, ManifestsOutcome};
 pub use crate::clusters::record::{
     CaCertificate, Cluster, ClusterLock, Credentials, CsrEventCounter, Origin, PastNames, Renewal,
 };

@@ -22,7 +22,7 @@ fn artifact(kind: ArtifactKind, name: &str) -> Artifact {
         file
     };
     let files = kind.file_names().iter().enumerate().map(file).collect();
-    Artifact { kind, name: name.into(), architecture: "x86_64".into(), files }
+    Artifact { kind, name: name.into(), architecture: "x86_64".into(), files, images: Vec::new() }
 }
 
 pub(crate) fn bundle(version: &str) -> Artifact {

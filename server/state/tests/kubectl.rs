@@ -1,17 +1,12 @@
-//! Tests of manifests and of users' client certificates for a cluster's API.
+//! Tests of users' client certificates for a cluster's API.
 
 use muster_state::{
-    Reason, Refusal,
-    command::{AddUser, Applied, RecordApplied, ReleaseClusterCertificate, RevokeUser, SetManifests},
-    record::{ManifestsOutcome, SealedSecret, UserRole},
+    Reason,
+    command::{AddUser, Applied, RecordApplied, ReleaseClusterCertificate, RevokeUser},
+    record::UserRole,
 };
 
 use crate::world::{self, World, cluster, digest};
-
-pub(crate) fn manifests(revision: u64) -> SetManifests {
-    let secret = SealedSecret { revision, ..world::secret(9) };
-    SetManifests { cluster: "c1".into(), files: vec!["cni.yaml".into()], objects: 3, images: Vec::new(), secret }
-}
 
 pub(crate) fn ann() -> AddUser {
     AddUser::new("ann".into(), digest(71), UserRole::Viewer)
@@ -38,41 +33,6 @@ fn formed() -> World {
     let mut world = World::busy();
     world.settle();
     world
-}
-
-fn apply(world: &mut World, revision: u64, problem: Option<&str>) -> ManifestsOutcome {
-    world.done(applied(Applied::Manifests { revision, problem: problem.map(Into::into) }));
-    cluster(world).manifests().unwrap().outcome.clone()
-}
-
-#[test]
-fn manifests_stay_pending_until_their_current_revision_is_applied() {
-    let mut world = formed();
-    world.done(manifests(1));
-    assert!(matches!(world.apply(manifests(1)), Err(Refusal::Changed { now: 1, .. })));
-    world.done(manifests(2));
-    assert_eq!(apply(&mut world, 1, None), ManifestsOutcome::Waiting);
-    assert_eq!(apply(&mut world, 2, Some("no such kind")), ManifestsOutcome::Failed("no such kind".into()));
-    assert_eq!(cluster(&world).manifests_due(), Some(2));
-    world.done(manifests(3));
-    assert_eq!(apply(&mut world, 3, None), ManifestsOutcome::Applied);
-    assert_eq!(apply(&mut world, 3, Some("a late failure")), ManifestsOutcome::Applied);
-    assert_eq!(cluster(&world).manifests_due(), None);
-    world.done(SetManifests { files: Vec::new(), objects: 0, ..manifests(4) });
-    assert_eq!((cluster(&world).manifests(), cluster(&world).manifests_due()), (None, None));
-}
-
-#[test]
-fn repeated_failure_to_apply_manifests_keeps_the_time_of_the_first_failure() {
-    let mut world = formed();
-    world.done(manifests(1));
-    let mut fail = |why: &str| {
-        world.now_ms += 10 * 60 * 1000;
-        (apply(&mut world, 1, Some(why)), cluster(&world).manifests().unwrap().since_ms)
-    };
-    let (first, second) = (fail("no webhook at 10.244.1.7"), fail("no webhook at 10.244.2.9"));
-    assert_ne!(first.0, second.0);
-    assert_eq!(first.1, second.1);
 }
 
 #[test]

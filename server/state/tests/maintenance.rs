@@ -15,6 +15,7 @@ mod reboots;
 mod recovery;
 mod removal;
 mod restored_records;
+mod tasks;
 mod tolerance;
 mod update_checks;
 

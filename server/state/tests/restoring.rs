@@ -71,7 +71,7 @@ fn restoring_a_backup_reencrypts_every_secret_with_a_new_data_key() {
     );
     assert!(names.iter().any(|name| matches!(name, SecretName::BootstrapToken(..))));
     assert!(names.contains(&SecretName::Credentials("c9".into())));
-    assert!(names.contains(&SecretName::Manifests("c1".into())));
+    assert!(names.contains(&SecretName::Addon("c1".into(), "cni".into())));
     let restored = restore_as_new(state);
     assert!(restored.secrets().count() > 5);
     for (name, secret) in restored.secrets() {

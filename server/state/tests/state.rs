@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod addons;
 mod approval;
 mod artifacts;
 mod auditing;

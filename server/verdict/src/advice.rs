@@ -9,17 +9,18 @@ use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_l
 use crate::maintenance::data_pause;
 use crate::show::{self, cluster_name};
 
-/// The hint for diagnosing a failing static Pod.
-pub(super) const INSPECT_PODS: &str =
-    "on the machine: crictl ps -a, then crictl logs ID, and check its manifest in /etc/kubernetes/manifests";
+/// Returns the hint for diagnosing the failing static Pod `component` on `node`.
+pub(super) fn inspect_pod(node: &str, component: &str) -> String {
+    let (node, component) = (claim::word(node), claim::word(component));
+    format!(
+        "to read its log: `muster logs {node} --unit {component}`; on the machine, check its manifest in \
+         /etc/kubernetes/manifests"
+    )
+}
 
 /// Converts a cluster condition into a problem with a description and a fix.
 pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Problem {
-    let name = cluster_name(cluster);
-    // Node and member names come from the cluster and are untrusted.
-    let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
-    let nodes = truncated_list(nodes.iter().map(String::as_str));
-    let what = headline(kind, condition, &name, &nodes);
+    let (name, what) = (cluster_name(cluster), headline(cluster, kind, condition));
     // A drift message may quote the values of flags, and problems are copied to support bundles.
     let message = Some(condition.message.as_str()).filter(|message| !message.is_empty() && kind != Type::Drifted);
     let reason =
@@ -27,6 +28,7 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
     let problem_kind = match kind {
         Type::SnapshotRecent => Kind::SnapshotOld,
         Type::EtcdDataIntact => Kind::SafetyPause,
+        Type::AddonsReady => Kind::AddonNotReady,
         _ if configuration::covers(kind) => Kind::ConfigurationMismatch,
         _ => Kind::ClusterUnhealthy,
     };
@@ -34,7 +36,11 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
     Problem { condition: Some(<&str>::from(kind).to_owned()), ..problem }
 }
 
-fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> String {
+/// Describes a condition in one clause.
+pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+    // Node and member names come from the cluster and are untrusted.
+    let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
+    let (name, nodes) = (&cluster_name(cluster), &truncated_list(nodes.iter().map(String::as_str)));
     let on = if nodes.is_empty() { String::new() } else { format!(" on {nodes}") };
     let member = if nodes.is_empty() { "a member".to_owned() } else { format!("member {nodes}") };
     let component = if kind == Type::SchedulerReady { "scheduler" } else { "controller manager" };
@@ -84,6 +90,10 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
         (Type::NodeResourcesAvailable, _) => format!("{name} is short of resources{on}, so Pods are evicted"),
         (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
         (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
+        (Type::AddonsReady, "Failed") => format!("an add-on of {name} could not be applied"),
+        (Type::AddonsReady, "Pending") => format!("an add-on of {name} is not applied yet"),
+        (Type::AddonsReady, "Progressing") => format!("an add-on of {name} has not rolled out yet"),
+        (Type::AddonsReady, _) => format!("an add-on of {name} is failing"),
         (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
         (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
         (Type::ConfigurationApplied, "NodesAhead") => format!("the backup is older than the cluster {name}"),
@@ -94,7 +104,7 @@ fn headline(kind: Type, condition: &Condition, name: &str, nodes: &str) -> Strin
 
 fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
     let (name, endpoint) = (cluster_name(cluster), show::endpoint(cluster));
-    let node = condition.nodes.first().map_or("NAME", String::as_str);
+    let node = condition.nodes.first().map_or("NODE", String::as_str);
     match (kind, condition.reason.as_str()) {
         (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
         (_, "Unreachable") => {
@@ -102,11 +112,53 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
                                the servers can reach the control planes"
                 .to_owned()
         }
-        _ if condition.status() == Status::Unknown => format!("muster cluster describe {name} shows what is unknown"),
+        _ if condition.status() == Status::Unknown => {
+            format!("to see what is unknown: `muster cluster describe {name}`")
+        }
         (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.next.clone()).unwrap_or_default(),
+        (Type::EtcdQuorum | Type::EtcdMembersReady, _) => fix_members(known, cluster, kind, condition),
+        (Type::EtcdWritable, reason) => fix_alarm(reason),
+        (Type::EtcdSpaceAvailable, reason) => fix_space(reason).to_owned(),
+        (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
+            "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, see why: `muster events`".to_owned()
+        }
+        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
+            "to print the permissions that it needs: `muster cluster rbac {name} --link user:NAME`; to replace its \
+             credentials: `muster cluster credentials {name} --kubeconfig FILE`"
+        ),
+        (_, "Untrusted") => "check that the API server's certificate is valid, and from the cluster's CA".to_owned(),
+        (Type::ApiAccess, _) => {
+            "check the load and the log of the API servers: `muster logs NODE --unit kube-apiserver`".to_owned()
+        }
+        (Type::VirtualIpReady, reason) => fix_virtual_ip(reason).to_owned(),
+        (Type::EndpointReady, _) => {
+            format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
+        }
+        (Type::ApiServersReady, _) => inspect_pod(node, "kube-apiserver"),
+        (Type::ControllerManagerReady, _) => inspect_pod(node, "kube-controller-manager"),
+        (Type::SchedulerReady, _) => inspect_pod(node, "kube-scheduler"),
+        (Type::NodesReady, "NodeMissing") => format!(
+            "on the machine: `systemctl restart kubelet`; if it is gone for good: `muster node remove {} --powered-off`",
+            claim::word(node)
+        ),
+        (Type::NodesReady, _) => {
+            let node = claim::word(node);
+            format!("`kubectl describe node {node}`; if its machine is gone for good: `kubectl delete node {node}`")
+        }
+        (Type::NodeResourcesAvailable, reason) => fix_pressure(reason),
+        (Type::DnsReady, _) => "`kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns`".to_owned(),
+        (Type::AddonsReady, reason) => fix_addon(&name, reason),
+        (Type::SnapshotRecent, _) => format!("fix the cause, then: `muster cluster snapshot take {name}`"),
+        (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
+    }
+}
+
+fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+    let (name, node) = (cluster_name(cluster), condition.nodes.first().map_or("NODE", String::as_str));
+    match (kind, condition.reason.as_str()) {
         (Type::EtcdQuorum, _) if condition.message.contains(CRASH_LOOPING) => format!(
             "fix the error that etcd logs, and do not reset any control plane. If its data is damaged on most of \
-             them: muster cluster restore {name} (docs/clusters/restore-etcd.md)"
+             them (docs/clusters/restore-etcd.md): `muster cluster restore {name}`"
         ),
         (Type::EtcdMembersReady, _) if condition.message.contains(CRASH_LOOPING) => format!(
             "fix the error that etcd logs. If this member's data is damaged: {}",
@@ -114,60 +166,41 @@ fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Conditi
         ),
         (Type::EtcdQuorum, _) => {
             "start the control planes that are down, and do not reset any of them. Where one runs: \
-                                  crictl ps -a --name etcd, then crictl logs ID"
+             `muster logs NODE --unit etcd`"
                 .to_owned()
         }
-        (Type::EtcdWritable, reason) => fix_alarm(reason),
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
             "to remove it: {}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
-             the machine: systemctl restart kubelet",
+             the machine: `systemctl restart kubelet`",
             control_planes::member_removal(known, cluster, node)
         ),
         (Type::EtcdMembersReady, "LearnerNotPromoted") => {
             let remove = control_planes::remove_member_command(cluster, node);
             format!("finish the join of its machine; if that is gone: {remove}")
         }
-        (Type::EtcdMembersReady, _) => format!(
-            "start its machine, or there: crictl ps -a --name etcd; if it is gone for good: {}",
+        _ => format!(
+            "start its machine, or if it runs: `muster logs {} --unit etcd`; if it is gone for good: {}",
+            claim::word(node),
             control_planes::removal(known, cluster, node)
         ),
-        (Type::EtcdSpaceAvailable, reason) => fix_space(reason).to_owned(),
-        (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
-            "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, muster events shows why".to_owned()
-        }
-        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
-            "muster cluster rbac {name} --link user:NAME prints the permissions that it needs; muster cluster \
-             credentials {name} --kubeconfig FILE replaces its credentials"
+    }
+}
+
+fn fix_addon(name: &str, reason: &str) -> String {
+    match reason {
+        "Failed" => "correct the add-on, then: `muster cluster apply -f FILE`".to_owned(),
+        _ => format!(
+            "to list the add-ons: `muster describe cluster {name}`; for details: `kubectl -n NAMESPACE describe KIND NAME`. \
+             To roll back, apply the previous cluster file"
         ),
-        (_, "Untrusted") => "check that the API server's certificate is valid, and from the cluster's CA".to_owned(),
-        (Type::ApiAccess, _) => {
-            "check the load and the log of the API servers: crictl logs ID on a control plane".to_owned()
-        }
-        (Type::VirtualIpReady, reason) => fix_virtual_ip(reason).to_owned(),
-        (Type::EndpointReady, _) => {
-            format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
-        }
-        (Type::ApiServersReady | Type::ControllerManagerReady | Type::SchedulerReady, _) => INSPECT_PODS.to_owned(),
-        (Type::NodesReady, "NodeMissing") => format!(
-            "on the machine: systemctl restart kubelet; if it is gone for good: muster node remove {} --powered-off",
-            claim::word(node)
-        ),
-        (Type::NodesReady, _) => {
-            let node = claim::word(node);
-            format!("kubectl describe node {node}; if its machine is gone for good: kubectl delete node {node}")
-        }
-        (Type::NodeResourcesAvailable, reason) => fix_pressure(reason),
-        (Type::DnsReady, _) => "kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns".to_owned(),
-        (Type::SnapshotRecent, _) => format!("fix the cause, then: muster cluster snapshot take {name}"),
-        (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
     }
 }
 
 fn fix_pressure(reason: &str) -> String {
     let action = match reason {
-        "DiskPressure" => "free disk space; df -h and df -i show the full file system",
-        "MemoryPressure" => "stop or limit what uses the memory; ps aux --sort -rss lists it first",
-        _ => "stop or limit what starts the processes and threads; ps -eo nlwp,comm --sort -nlwp lists it first",
+        "DiskPressure" => "free disk space. To find the full file system: `df -h`, `df -i`",
+        "MemoryPressure" => "stop or limit what uses the memory. To find it: `ps aux --sort -rss`",
+        _ => "stop or limit what starts the processes and threads. To find it: `ps -eo nlwp,comm --sort -nlwp`",
     };
     // The default of the kubelet's evictionPressureTransitionPeriod.
     format!("on the machine: {action}. The kubelet reports the pressure for 5 more minutes")
@@ -177,7 +210,7 @@ fn fix_space(reason: &str) -> &'static str {
     match reason {
         "JoinQuotaTooSmall" => "raise quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)",
         _ => {
-            "on a control plane: etcdctl defrag --cluster; if that frees too little, delete objects or raise \
+            "on a control plane: `etcdctl defrag --cluster`; if that frees too little, delete objects or raise \
               quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)"
         }
     }
@@ -185,15 +218,15 @@ fn fix_space(reason: &str) -> &'static str {
 
 fn fix_alarm(reason: &str) -> String {
     match reason {
-        "NoSpace" => "on a control plane: etcdctl compact REVISION, etcdctl defrag --cluster, \
-                                            then etcdctl alarm disarm (docs/troubleshooting/etcd-space.md)"
+        "NoSpace" => "on a control plane (docs/troubleshooting/etcd-space.md): `etcdctl compact REVISION`, \
+                      `etcdctl defrag --cluster`, `etcdctl alarm disarm`"
             .to_owned(),
         "Corrupt" => {
-            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: etcdctl alarm \
-             disarm"
+            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: `etcdctl alarm \
+             disarm`"
                 .to_owned()
         }
-        _ => "on a control plane: etcdctl alarm list (docs/reference/conditions.md)".to_owned(),
+        _ => "on a control plane (docs/reference/conditions.md): `etcdctl alarm list`".to_owned(),
     }
 }
 
@@ -211,27 +244,33 @@ fn fix_virtual_ip(reason: &str) -> &'static str {
         "MultipleHolders" => "allow VRRP (IP protocol 112) between the control planes in any firewalls",
         "NotTheEndpoint" => "point the endpoint's DNS name at the virtual IP",
         "Pending" => "check that the agents of all control planes are connected",
-        _ => "on a control plane: journalctl -u muster-virtual-ip (docs/provisioning/ha-endpoint.md)",
+        _ => "on a control plane (docs/provisioning/ha-endpoint.md): `journalctl -u muster-virtual-ip`",
     }
 }
 
 fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
     match (kind, condition.reason.as_str()) {
+        (Type::Drifted, _) if ["DaemonSet ", "Deployment "].iter().any(|it| condition.message.starts_with(it)) => {
+            format!(
+                "to see the local changes: `muster cluster describe {name}`. To keep them, declare them in an add-on \
+             (docs/clusters/add-ons.md); to discard them, on a control plane: `kubeadm upgrade node phase addon all`"
+            )
+        }
         (Type::Drifted, _) => format!(
-            "muster cluster describe {name} shows the local changes. To keep them, add the lines that it prints to the \
-             cluster file and apply it; to discard them: muster cluster apply -f FILE --overwrite-drift"
+            "to see the local changes: `muster cluster describe {name}`. To keep them, add the lines that it prints to the \
+             cluster file and apply it; to discard them: `muster cluster apply -f FILE --overwrite-drift`"
         ),
         (_, "RolloutCancelled") => {
-            "apply the new or the previous cluster file: muster cluster apply -f FILE".to_owned()
+            "apply the new or the previous cluster file: `muster cluster apply -f FILE`".to_owned()
         }
-        (_, "NodesAhead") => "apply the current cluster file: muster cluster apply -f FILE".to_owned(),
+        (_, "NodesAhead") => "apply the current cluster file: `muster cluster apply -f FILE`".to_owned(),
         (_, "NodesLeftBehind") => {
-            "fix those nodes, then: muster cluster apply -f FILE; afterwards, for each that stays \
-             cordoned: muster node uncordon NAME"
+            "fix those nodes, then: `muster cluster apply -f FILE`; afterwards, for each that stays \
+             cordoned: `muster node uncordon NAME`"
                 .to_owned()
         }
-        (_, "Restored") => "apply the cluster file again: muster cluster apply -f FILE".to_owned(),
-        _ => format!("muster cluster describe {name} shows what the update waits for"),
+        (_, "Restored") => "apply the cluster file again: `muster cluster apply -f FILE`".to_owned(),
+        _ => format!("to see what the update waits for: `muster cluster describe {name}`"),
     }
 }
 
@@ -241,14 +280,16 @@ fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
             "replace it as Kubernetes describes in \"Manual Rotation of CA Certificates\"; Muster does not do that"
         }
         "ManualRenewalDue" => {
-            "muster describe node NAME lists them; have their CA sign new ones (docs/clusters/certificates.md)"
+            "to list them: `muster describe node NAME`; have their CA sign new ones (docs/clusters/certificates.md)"
         }
-        "NotReported" => "check that the agent runs and is up to date; on the machine: kubeadm certs check-expiration",
+        "NotReported" => {
+            "check that the agent runs and is up to date; on the machine: `kubeadm certs check-expiration`"
+        }
         _ => {
             let mut named =
                 cluster.control_plane_certificates.iter().filter(|it| condition.nodes.contains(&it.node_name));
             named.find(|plane| !plane.next.is_empty()).map_or("", |plane| &plane.next)
         }
     };
-    if next.is_empty() { format!("muster cluster describe {}", cluster_name(cluster)) } else { next.to_owned() }
+    if next.is_empty() { format!("`muster cluster describe {}`", cluster_name(cluster)) } else { next.to_owned() }
 }

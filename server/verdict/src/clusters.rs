@@ -1,41 +1,27 @@
-//! Detects problems with a cluster's manifests, PKI keys and maintenance, which no health condition
+//! Detects problems with a cluster's PKI keys and maintenance, which no health condition
 //! reports. Also collects the problems that the `configuration` module finds.
 
 use muster_cluster::condition::ClusterCondition;
-use muster_proto::admin::v1::{Cluster, manifests_status::State as Manifests};
+use muster_proto::admin::v1::Cluster;
 
-use super::{FleetView, Kind, Problem, Severity, advice, configuration};
+use super::{FleetView, Kind, Problem, Severity, advice, configuration, expiry};
 use crate::maintenance;
 use crate::show::{self, cluster_name};
 
-/// Seconds for which a failure to apply manifests is reported only as a notice. A retry may
-/// succeed, for example once a webhook has started.
-const MANIFESTS_GRACE_S: i64 = 60;
+/// Seconds before their expiry from which the credentials for an imported cluster are reported.
+const CREDENTIALS_SOON_S: i64 = 30 * 86_400;
 
 pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     for cluster in &known.clusters {
-        problems.extend(manifests(known, cluster));
         problems.extend(certificates(known, cluster));
+        problems.extend(credentials(known, cluster));
         problems.extend(stale_pki(cluster));
         problems.extend(configuration::problems(known, cluster));
         problems.extend(maintenance::safety_pauses(cluster));
         problems.extend(maintenance::problem(known, cluster));
     }
     problems
-}
-
-fn manifests(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
-    let failed = cluster.manifests.as_ref().filter(|manifests| manifests.state() == Manifests::Failed)?;
-    let name = cluster_name(cluster);
-    let what = format!("the manifests of {name} could not be applied");
-    let next = "correct the files, name them under manifests: in the cluster file, then muster cluster apply -f FILE";
-    let is_new = known.since(failed.since.as_ref()) < MANIFESTS_GRACE_S;
-    let severity = if is_new { Severity::Notice } else { Severity::Broken };
-    Some(Problem {
-        severity: severity.into(),
-        ..Problem::new(Kind::ManifestsFailed, &name, &what, &failed.message, next)
-    })
 }
 
 /// Returns a notice if a cluster's certificates are still valid, but their renewal is blocked or
@@ -47,6 +33,16 @@ fn certificates(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
         let problem = advice::describe(known, cluster, kind, condition);
         Problem { kind: Kind::CertificatesExpiring.into(), severity: Severity::Notice.into(), ..problem }
     })
+}
+
+fn credentials(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
+    let (name, left_s) = (cluster_name(cluster), -known.since(Some(cluster.credentials.as_ref()?.not_after.as_ref()?)));
+    let what = format!("Muster's client certificate for {name} {}", expiry(left_s));
+    let fix = format!("`muster cluster credentials {name} --kubeconfig FILE`");
+    let problem =
+        Problem::new(Kind::CredentialsExpiring, &name, &what, "Muster cannot renew a user's kubeconfig", &fix);
+    let severity = if left_s > 0 { Severity::Notice } else { Severity::Broken };
+    (left_s < CREDENTIALS_SOON_S).then_some(Problem { severity: severity.into(), ..problem })
 }
 
 fn stale_pki(cluster: &Cluster) -> Option<Problem> {

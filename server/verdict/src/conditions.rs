@@ -19,10 +19,13 @@ use crate::show::{self, cluster_name};
 const UNKNOWN_GRACE_S: i64 = 20;
 /// Seconds that a newly joined control plane node may take to start its components.
 const START_GRACE_S: i64 = 60;
-/// How long DNS may take to become ready for the first time, in seconds.
-const DNS_START_GRACE_S: i64 = 5 * 60;
+/// How long DNS may take to become ready for the first time, and an add-on to roll out, in seconds.
+const ROLLOUT_GRACE_S: i64 = 5 * 60;
 /// Seconds for which cluster DNS may be unavailable during a node drain before it needs attention.
 const DNS_DRAIN_GRACE_S: i64 = 60;
+/// Seconds for which an add-on may fail before it needs attention. A retry may succeed, for example
+/// once a webhook has started.
+const ADDON_FAILURE_GRACE_S: i64 = 60;
 /// Minimum number of control plane nodes needed for etcd and the Kubernetes API to stay available
 /// while one of them restarts.
 const HIGHLY_AVAILABLE_MIN: usize = 3;
@@ -66,18 +69,19 @@ impl Subject<'_> {
         let mut problems = Vec::new();
         for &(kind, condition) in all.iter().filter(|it| self.root_cause(&all, **it).0 == it.0) {
             let effects = all.iter().filter(|it| it.0 != kind && self.root_cause(&all, **it).0 == kind);
-            let mut effects: Vec<&str> = effects.map(|(effect, _)| effect.into()).collect();
+            let headline = |(kind, condition): Unhealthy<'_>| advice::headline(self.cluster, kind, condition);
+            let mut effects: Vec<String> = effects.copied().map(headline).collect();
             let severity = self.severity((kind, condition));
             if let Some(machine) = self.causing_machine((kind, condition), of_machines) {
-                effects.insert(0, kind.into());
+                effects.insert(0, headline((kind, condition)));
                 machine.severity = machine.severity.min(i32::from(severity));
-                add_effects(machine, &effects);
+                add_effects(machine, effects);
             } else {
                 let mut problem = Problem {
                     severity: severity.into(),
                     ..advice::describe(self.known, self.cluster, kind, condition)
                 };
-                add_effects(&mut problem, &effects);
+                add_effects(&mut problem, effects);
                 problems.push(problem);
             }
         }
@@ -131,6 +135,9 @@ impl Subject<'_> {
         // A full disk or a lack of memory may cause other failures on its node, but does not follow from them.
         if effect == Type::NodeResourcesAvailable {
             return false;
+        } else if effect == Type::AddonsReady && matches!(of_effect.reason.as_str(), "Failed" | "Degraded") {
+            // The message names the object, which no other condition does.
+            return false;
         }
         let reason = of_effect.reason.as_str();
         let is_on_same_nodes =
@@ -172,7 +179,9 @@ impl Subject<'_> {
             Type::DnsReady if !is_unreachable => {
                 let has_ready_node = self.cluster.control_planes_ready + self.cluster.workers_ready > 0;
                 let is_cause = |it: &&mut Problem| {
-                    it.kind() <= Kind::NoNetworkPlugin && self.nodes.iter().any(|node| it.nodes.contains(&node.id))
+                    it.kind() <= Kind::NoNetworkPlugin
+                        && (it.kind() != Kind::CheckFailing || it.severity() == Severity::Broken)
+                        && self.nodes.iter().any(|node| it.nodes.contains(&node.id))
                 };
                 return all.iter_mut().filter(|_| !has_ready_node).find(is_cause);
             }
@@ -198,9 +207,13 @@ impl Subject<'_> {
             // No snapshot attempt has failed; the servers may simply have been down.
             Type::SnapshotRecent => condition.reason == "Overdue",
             Type::DnsReady => {
-                (condition.reason == "Starting" && is_within(DNS_START_GRACE_S))
+                (condition.reason == "Starting" && is_within(ROLLOUT_GRACE_S))
                     || (is_within(DNS_DRAIN_GRACE_S) && self.nodes.iter().any(is_draining))
             }
+            Type::AddonsReady if matches!(condition.reason.as_str(), "Failed" | "Degraded") => {
+                is_within(ADDON_FAILURE_GRACE_S)
+            }
+            Type::AddonsReady => is_within(ROLLOUT_GRACE_S) || self.nodes.iter().any(is_draining),
             Type::VirtualIpReady => {
                 let is_busy = |node: &&Node| self.is_restarting(node) || is_draining(node);
                 matches!(condition.reason.as_str(), "Pending" | "NoHolder") && self.planes.iter().any(is_busy)
@@ -242,7 +255,10 @@ impl Subject<'_> {
         let condition = show::find_condition(&node.conditions, NodeCondition::StaticPodsReady)?;
         let what = format!("on {}, {}", node.name, condition.message);
         let reason = format!("the agent reports that this control plane of {} does not work", node.cluster);
-        let problem = Problem::new(Kind::ControlPlaneDown, &node.name, &what, &reason, advice::INSPECT_PODS);
+        let component =
+            condition.message.split([' ', ',']).next().filter(|it| *it == "etcd" || it.starts_with("kube-"));
+        let fix = advice::inspect_pod(super::machines::argument(self.known, node), component.unwrap_or("COMPONENT"));
+        let problem = Problem::new(Kind::ControlPlaneDown, &node.name, &what, &reason, &fix);
         let severity = if self.is_restarting(node) { Severity::Notice } else { Severity::Broken };
         (condition.status() == Status::False).then(|| Problem {
             severity: severity.into(),
@@ -265,10 +281,10 @@ fn is_joining(known: &FleetView<'_>, node: &Node) -> bool {
     }
 }
 
-fn add_effects(problem: &mut Problem, effects: &[&str]) {
-    const LEAD: &str = ". Also affected: ";
-    if !effects.is_empty() {
-        let separator = if problem.reason.contains(LEAD) { ", " } else { LEAD };
-        problem.reason = format!("{}{separator}{}", problem.reason, effects.join(", "));
+fn add_effects(problem: &mut Problem, effects: Vec<String>) {
+    for effect in effects {
+        if effect != problem.what && !problem.effects.contains(&effect) {
+            problem.effects.push(effect);
+        }
     }
 }

@@ -70,22 +70,22 @@ fn describe_disconnect(how: DisconnectCause) -> (Kind, &'static str, &'static st
         DisconnectCause::Silent => (
             Kind::Silent,
             "it stopped responding: its power is off, its network is down, or it hangs",
-            "check its power and network cable, and on its console: ip address; ip route",
+            "check its power and network cable, and on its console: `ip address`; `ip route`",
         ),
         DisconnectCause::Closed => (
             Kind::AgentCrashed,
             "its agent closed the connection unexpectedly: it was killed, or crashed",
-            "on the machine: systemctl restart muster-agent; journalctl -u muster-agent -n 50",
+            "on the machine: `systemctl restart muster-agent`; `journalctl -u muster-agent -n 50`",
         ),
         DisconnectCause::Stopped => (
             Kind::AgentStopped,
             "its agent was stopped on purpose, or the machine was shut down",
-            "switch the machine on, or on the machine: systemctl start muster-agent",
+            "switch the machine on, or on the machine: `systemctl start muster-agent`",
         ),
         DisconnectCause::Unseen => (
             Kind::Disconnection,
             "its agent has not reconnected since its server stopped or closed the connection",
-            "check that the machine is running, and there: systemctl status muster-agent",
+            "check that the machine is running, and there: `systemctl status muster-agent`",
         ),
     }
 }
@@ -137,7 +137,7 @@ fn pool_problem(
         });
     let reason = reasons.collect::<Vec<_>>().join(". ");
     let next = format!(
-        "to list them: muster get nodes --cluster {cluster} --pool {pool}; begin with {}: {}",
+        "to list them: `muster get nodes --cluster {cluster} --pool {pool}`; begin with {}: {}",
         label(latest.node),
         advice(known, latest, describe_disconnect(latest.how).2)
     );

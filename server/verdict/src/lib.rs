@@ -18,6 +18,8 @@ mod conditions;
 mod configuration;
 mod control_planes;
 mod disconnected;
+mod effects;
+mod findings;
 mod machines;
 mod maintenance;
 mod servers;
@@ -41,8 +43,8 @@ const LISTED_NAMES_MAX: usize = 3;
 /// The part of a fleet that one user may see.
 #[derive(Debug, Clone, Default)]
 pub struct FleetView<'a> {
-    /// The machines. Those that are Ready lack their facts and preflight report, and all lack their
-    /// timeline and CSRs.
+    /// The machines. Those that are Ready lack their facts, and all of their preflight report but the
+    /// findings. All lack their timeline and CSRs.
     pub nodes: Vec<&'a Node>,
     /// The clusters. Their specs have only the name, the Kubernetes version and the endpoint.
     pub clusters: Vec<&'a Cluster>,
@@ -62,7 +64,10 @@ pub fn evaluate(known: &FleetView<'_>) -> Verdict {
     let of_conditions = conditions::problems(known, &mut of_machines);
     let mut problems =
         [servers::problems(known), backups::problems(known), of_conditions, clusters::problems(known), of_machines]
-            .concat();
+            .into_iter()
+            .flatten()
+            .map(effects::with_own)
+            .collect::<Vec<_>>();
     problems.sort_by_key(|problem| (problem.severity, problem.kind));
     let sentence = problem_sentence(&problems).unwrap_or_else(|| healthy_sentence(known, &nodes_needing_attention));
     Verdict { sentence, problems, nodes_needing_attention }
@@ -113,6 +118,11 @@ fn duration_suffix(seconds: i64) -> String {
         Ok(minutes @ 1..) => format!(" for {}", show::span(minutes * 60)),
         _ => String::new(),
     }
+}
+
+/// Formats the time that a certificate has left, such as `expires in 9d`.
+fn expiry(left_s: i64) -> String {
+    if left_s <= 0 { "has expired".to_owned() } else { format!("expires in {}", show::span(left_s.unsigned_abs())) }
 }
 
 impl FleetView<'_> {

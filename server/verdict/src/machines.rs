@@ -6,13 +6,12 @@ use muster_cluster::{
     claim,
     condition::{ClusterCondition, NodeCondition},
 };
-use muster_proto::admin::v1::{
-    Node, manifests_status::State as Manifests, node::HealthProblem, node_maintenance::Step,
-};
+use muster_proto::admin::v1::{Node, addon_status::Phase as AddonPhase, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{
-    FleetView, Kind, LISTED_NAMES_MAX, MachineState, Problem, Severity, disconnected, duration_suffix, truncated_list,
+    FleetView, Kind, LISTED_NAMES_MAX, MachineState, Problem, Severity, disconnected, duration_suffix, findings,
+    truncated_list,
 };
 use crate::maintenance;
 use crate::show;
@@ -37,16 +36,17 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (Vec<String>, Vec<Problem>) {
     let mut problems: Vec<Problem> = pools.values().flat_map(|pool| disconnected::of_pool(known, pool)).collect();
     let expecting_plugin = clusters_expecting_plugin(known);
     let (mut needing_attention, mut kinds) = (Vec::<String>::new(), BTreeMap::<Kind, Vec<&Node>>::new());
-    let mut rebooted: Vec<&Node> = Vec::new();
+    let (mut rebooted, mut failing): (Vec<&Node>, _) = (Vec::new(), findings::Failing::default());
     for node in &known.nodes {
         let kind = kind(known, node, expecting_plugin.contains(&node.cluster));
+        let is_broken = failing.add(known, node, kind);
         let state = match (kind, node.phase()) {
             _ if node.disconnected.is_some() => MachineState::Disconnection,
             (Some(kind), _) => {
                 kinds.entry(kind).or_default().push(node);
                 MachineState::NeedsAttention
             }
-            (None, _) if show::step(node) == Step::Failed => MachineState::NeedsAttention,
+            (None, _) if is_broken || show::step(node) == Step::Failed => MachineState::NeedsAttention,
             (None, Phase::Denied) => MachineState::Denied,
             (None, Phase::Ready) => MachineState::Ready,
             (None, _) if maintenance::is_rebooting(known, node) => MachineState::NeedsAttention,
@@ -59,6 +59,7 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (Vec<String>, Vec<Problem>) {
         needing_attention.extend((state == MachineState::NeedsAttention).then(|| node.id.clone()));
     }
     needing_attention.sort();
+    problems.extend(failing.problems(known));
     problems.extend(rebooting(&rebooted));
     let is_rejoining = |node: &&Node| {
         node.rejoins_automatically && MachineState::of(node, &needing_attention) == MachineState::Joining
@@ -83,7 +84,7 @@ fn rebooting(nodes: &[&Node]) -> Option<Problem> {
     };
     let names = truncated_list(nodes.iter().map(|node| show::label(node)));
     let reason = format!("Muster has rebooted {names}, and waits for the Ready condition");
-    let problem = Problem::new(Kind::Rebooting, &names, &what, &reason, "to follow the progress: muster get nodes");
+    let problem = Problem::new(Kind::Rebooting, &names, &what, &reason, "to follow the progress: `muster get nodes`");
     Some(Problem {
         severity: Severity::Notice.into(),
         nodes: nodes.iter().map(|node| node.id.clone()).collect(),
@@ -101,7 +102,7 @@ fn rejoining(nodes: &[&Node]) -> Option<Problem> {
     let names: Vec<String> = nodes.iter().map(|node| display_name(node)).collect();
     let names = truncated_list(names.iter().map(String::as_str));
     let reason = format!("{names}: recognized by their device keys, they join as soon as their control plane is up");
-    let problem = Problem::new(Kind::Rejoining, &names, &what, &reason, "to follow them: muster get nodes");
+    let problem = Problem::new(Kind::Rejoining, &names, &what, &reason, "to follow them: `muster get nodes`");
     Some(Problem {
         severity: Severity::Notice.into(),
         nodes: nodes.iter().map(|node| node.id.clone()).collect(),
@@ -162,11 +163,11 @@ fn is_node_deleted(node: &Node) -> bool {
 }
 
 /// Returns the clusters in which a network plugin is expected to start soon on new nodes. A cluster
-/// qualifies if it already has a Ready node, or if it has manifests and applying them has not
-/// failed.
+/// qualifies if it already has a Ready node, or if it has add-ons and none fails.
 fn clusters_expecting_plugin(known: &FleetView<'_>) -> BTreeSet<String> {
     let clusters = known.clusters.iter().filter(|cluster| {
-        let are_coming = cluster.manifests.as_ref().is_some_and(|manifests| manifests.state() != Manifests::Failed);
+        let fails = |phase| matches!(phase, AddonPhase::Failed | AddonPhase::Degraded);
+        let are_coming = !cluster.addons.is_empty() && !cluster.addons.iter().any(|addon| fails(addon.phase()));
         are_coming || cluster.control_planes_ready + cluster.workers_ready > 0
     });
     clusters.map(|cluster| show::cluster_name(cluster)).collect()
@@ -174,7 +175,7 @@ fn clusters_expecting_plugin(known: &FleetView<'_>) -> BTreeSet<String> {
 
 /// Returns a machine's name for use in a sentence. Before approval, this is its reported host name,
 /// truncated to one word.
-fn display_name(node: &Node) -> String {
+pub(super) fn display_name(node: &Node) -> String {
     let host = node.facts.as_ref().map(|facts| facts.hostname.as_str()).unwrap_or_default();
     match (node.name.as_str(), host) {
         ("", "") => node.id.clone(),
@@ -210,20 +211,24 @@ fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
     let name = argument(known, node);
     match kind {
         Kind::PreflightFailing => {
-            "on the machine: muster-agent preflight, and fix what it reports; the agent checks again within 30 \
+            "on the machine: `muster-agent preflight`, and fix what it reports; the agent checks again within 30 \
              seconds"
                 .to_owned()
         }
         Kind::NodeMissing => {
             format!(
-                "to register it again, on the machine: systemctl restart kubelet; to remove it: muster node remove {name}"
+                "to register it again, on the machine: `systemctl restart kubelet`; to remove it: `muster node remove {name}`"
             )
         }
-        Kind::Adoption => format!("muster node adopt {name}, or for all such machines: muster node adopt --all"),
-        Kind::KubeletDown => "on the machine: systemctl restart kubelet; journalctl -u kubelet -n 50".to_owned(),
-        Kind::Locked => format!("muster describe node {name}; if this is expected: muster node unlock {name}"),
-        _ if !node.next.is_empty() => node.next.clone(),
-        _ => format!("muster describe node {name}"),
+        Kind::Adoption => format!("`muster node adopt {name}`, or for all such machines: `muster node adopt --all`"),
+        Kind::KubeletDown => {
+            format!(
+                "to read its log: `muster logs {name} --unit kubelet`; once the cause is fixed, on the machine: `systemctl restart kubelet`"
+            )
+        }
+        Kind::Locked => format!("`muster describe node {name}`; if this is expected: `muster node unlock {name}`"),
+        _ if !node.next.is_empty() => format!("`{}`", node.next),
+        _ => format!("`muster describe node {name}`"),
     }
 }
 
@@ -233,7 +238,8 @@ fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
     let what = format!("{name} {}{time}", problem_phrases(kind).0);
     let problem = Problem::new(kind, &name, &what, show::phase_reason(node), &next(known, kind, node));
     let severity = if matches!(kind, Kind::Approval | Kind::Adoption) { Severity::Decide } else { Severity::Broken };
-    Problem { severity: severity.into(), nodes: vec![node.id.clone()], ..problem }
+    let problem = Problem { severity: severity.into(), nodes: vec![node.id.clone()], ..problem };
+    findings::explain(problem, node)
 }
 
 /// Creates a single problem for the machines in `all`, which have the same kind of problem. Its
@@ -244,6 +250,5 @@ fn grouped_problem(known: &FleetView<'_>, kind: Kind, first: &Node, all: &[&Node
     let one = machine_problem(known, kind, first);
     let what = format!("{} machines {}", all.len(), problem_phrases(kind).1);
     let reason = format!("{names}. For {}: {}", one.subject, one.reason);
-    let problem = Problem::new(kind, &names, &what, &reason, &one.next);
-    Problem { severity: one.severity, nodes: all.iter().map(|node| node.id.clone()).collect(), ..problem }
+    Problem { subject: names, what, reason, nodes: all.iter().map(|node| node.id.clone()).collect(), ..one }
 }

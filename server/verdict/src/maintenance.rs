@@ -41,7 +41,7 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
         if failed.len() > 1 {
             reason = format!("{reason}. Failed nodes: {}", show::node_names(failed.iter().copied()));
             if !next.contains("--all") {
-                next = format!("{next}; to retry all failed nodes: muster node retry --all --cluster {name}");
+                next = format!("{next}; to retry all failed nodes: `muster node retry --all --cluster {name}`");
             }
         }
         let what = format!("the {work} of {name} has stopped");
@@ -50,17 +50,17 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     }
     if let Some(version) = cancelled_among_control_planes(cluster) {
         let what = format!("the upgrade of {name} was cancelled before all control planes had {version}");
-        let next = format!("muster cluster upgrade {name} --to {version}");
+        let next = format!("`muster cluster upgrade {name} --to {version}`");
         let why = "its API servers may run two versions";
         return Some(Problem::new(Kind::MaintenanceStopped, &name, &what, why, &next));
     }
     let seconds = known.since(maintenance.moved.as_ref());
     if seconds >= STALL_THRESHOLD_S {
         let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
-        let next = format!("resolve what it is waiting for; muster cluster describe {name} shows the current blockers");
+        let next = format!("resolve what it is waiting for. To list the blockers: `muster cluster describe {name}`");
         return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), &next));
     }
-    let (what, next) = (format!("the {work} of {name} is paused"), format!("muster cluster resume {name}"));
+    let (what, next) = (format!("the {work} of {name} is paused"), format!("`muster cluster resume {name}`"));
     let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", &next);
     maintenance.paused.then_some(Problem { severity: Severity::Notice.into(), ..paused })
 }

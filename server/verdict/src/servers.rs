@@ -1,11 +1,13 @@
 //! Problems of Muster's own servers.
 
 use jiff::Timestamp;
-use muster_proto::admin::v1::{Server, Status, server::State};
+use muster_proto::admin::v1::{CertificateExpiry, Server, Status, server::State};
 
-use super::{FleetView, Kind, Problem, Severity, Verdict, problem_sentence};
+use super::{FleetView, Kind, Problem, Severity, Verdict, effects, expiry, problem_sentence, truncated_list};
 
 const FLEET: &str = "the fleet";
+/// Seconds before its expiry from which a CA of the fleet needs attention.
+const CA_SOON_S: i64 = 180 * 86_400;
 
 /// Returns the servers that are members of the Raft group.
 pub(super) fn members(status: &Status) -> impl Iterator<Item = &Server> {
@@ -30,7 +32,7 @@ impl Outage<'_> {
     /// Returns a verdict with this outage as its only problem. `confirmed` is when a quorum last
     /// confirmed the client's data, if known.
     pub fn verdict(self, confirmed: Option<Timestamp>) -> Verdict {
-        let problems = vec![outage_problem(self, confirmed)];
+        let problems = vec![effects::with_own(outage_problem(self, confirmed))];
         Verdict { sentence: problem_sentence(&problems).unwrap_or_default(), problems, ..Verdict::default() }
     }
 }
@@ -45,22 +47,22 @@ fn outage_problem(outage: Outage<'_>, confirmed: Option<Timestamp>) -> Problem {
                 "they are down, are waiting for quorum, or can't be reached from here{last}; running clusters keep \
                  working. {why}"
             )),
-            "on each server's host: systemctl start muster; if they run, test each with muster doctor; if all \
-             disks are lost: muster server init --restore (docs/troubleshooting/disaster-recovery.md)",
+            "on each server's host: `systemctl start muster`; if they run, test each with: `muster doctor`; if all \
+             disks are lost (docs/troubleshooting/disaster-recovery.md): `muster server init --restore`",
         ),
         Outage::Refused(why) => (
             Kind::Refused,
             "the servers reject this user",
             one_line(why),
-            "an administrator can give you access again: muster user add NAME --role ROLE --to FOLDER",
+            "an administrator can give you access again: `muster user add NAME --role ROLE --to FOLDER`",
         ),
         Outage::NoQuorum => (
             Kind::NoQuorum,
             "the servers have no quorum",
             format!("nothing can be changed, and no machine can join{last}; running clusters keep working"),
-            "find the servers that are down: muster server list --stale; on their hosts: systemctl start muster; \
-             if most are lost for good, on one that is left: muster storage force-new-cluster \
-             (docs/troubleshooting/disaster-recovery.md)",
+            "find the servers that are down: `muster server list --stale`; on their hosts: `systemctl start muster`; \
+             if most are lost for good, on one that is left (docs/troubleshooting/disaster-recovery.md): \
+             `muster storage force-new-cluster`",
         ),
     };
     Problem::new(kind, FLEET, what, &reason, next)
@@ -73,14 +75,16 @@ fn one_line(text: &str) -> String {
 /// Returns the server problems of a fleet that has quorum.
 pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
     let Some(status) = known.status else { return Vec::new() };
-    status.servers.iter().filter_map(of_server).chain(no_leader(status)).chain(rollback(status)).collect()
+    let of_fleet = [no_leader(status), rollback(status), full_queue(status)].into_iter().flatten();
+    let of_cas = status.certificates.iter().filter_map(|ca| expiring_ca(known, ca));
+    status.servers.iter().filter_map(of_server).chain(of_fleet).chain(of_cas).collect()
 }
 
 /// Returns a notice if no leader was reached. Only the leader tracks which servers respond, so the
 /// fleet cannot be reported as healthy without it.
 fn no_leader(status: &Status) -> Option<Problem> {
     let reason = "the servers may be electing one, which takes about a second; changes wait for it";
-    let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "try again: muster status");
+    let problem = Problem::new(Kind::NoLeader, FLEET, "no leader was reached", reason, "try again: `muster status`");
     let is_unknown = members(status).any(|server| server.state() == State::Unknown);
     is_unknown.then_some(Problem { severity: Severity::Notice.into(), ..problem })
 }
@@ -90,7 +94,7 @@ fn of_server(server: &Server) -> Option<Problem> {
     let subject = format!("server {id}");
     if server.state() == State::Pending {
         let what = format!("{subject} ({address}) requests to join");
-        let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, &server.next);
+        let problem = Problem::new(Kind::Approval, &subject, &what, &server.message, &format!("`{}`", server.next));
         return Some(Problem { severity: Severity::Decide.into(), ..problem });
     }
     if server.state() != State::Unreachable {
@@ -101,8 +105,8 @@ fn of_server(server: &Server) -> Option<Problem> {
         _ => "the fleet stops if its voters lose quorum",
     };
     let next = format!(
-        "on its host: systemctl start muster; journalctl -u muster -n 50 shows why it exited; if it runs, open \
-         port 9446 between the servers; if it is lost for good: muster server remove {id}, and let another one join"
+        "on its host: `systemctl start muster`; to see why it exited: `journalctl -u muster -n 50`; if it runs, open \
+         port 9446 between the servers; if it is lost for good: `muster server remove {id}`, and let another one join"
     );
     let what = format!("{subject} ({address}) does not answer");
     Some(Problem::new(Kind::ServerDown, &subject, &what, &format!("{}; {matters}", server.message), &next))
@@ -113,6 +117,24 @@ fn rollback(status: &Status) -> Option<Problem> {
     let next = "repeat all locks, removals and revocations made since then: \"Server data was rolled back\" in \
          docs/troubleshooting/disaster-recovery.md";
     (!status.rollback.is_empty()).then(|| Problem::new(Kind::DataRolledBack, FLEET, what, &status.rollback, next))
+}
+
+fn full_queue(status: &Status) -> Option<Problem> {
+    let (first, all) = (status.full_networks.first()?, truncated_list(status.full_networks.iter().map(String::as_str)));
+    let what = format!("the approval queue is full for machines from {all}");
+    let prefix = if first.contains(':') { "/64" } else { "" };
+    let fix = format!("approve those that are yours, or: `muster node remove --waiting --from {first}{prefix}`");
+    let problem = Problem::new(Kind::ApprovalQueueFull, FLEET, &what, "too many of them wait for approval", &fix);
+    Some(Problem { severity: Severity::Decide.into(), ..problem })
+}
+
+fn expiring_ca(known: &FleetView<'_>, ca: &CertificateExpiry) -> Option<Problem> {
+    let left_s = -known.since(Some(ca.not_after.as_ref()?));
+    let reason = "the servers should have renewed it a year before its expiry";
+    let fix = "to see what blocks the renewal: `muster events`; to create a new CA: `muster ca rotate`";
+    let what = format!("{} {}", ca.name, expiry(left_s));
+    (left_s < CA_SOON_S && ca.name.starts_with("fleet/"))
+        .then(|| Problem::new(Kind::CertificatesExpiring, FLEET, &what, reason, fix))
 }
 
 /// Summarizes how many servers are reachable and which one is the leader.

@@ -2,7 +2,7 @@
 
 use muster_cluster::{Facts, condition::ClusterCondition};
 use muster_proto::admin::v1::{
-    Condition, ManifestsStatus, condition::Status as ConditionStatus, manifests_status::State as Manifests,
+    AddonStatus, Condition, addon_status::Phase as AddonPhase, condition::Status as ConditionStatus,
 };
 use muster_proto::admin::v1::{
     Disconnection, Server, disconnection::Cause as DisconnectCause, node::HealthProblem, server::State,
@@ -14,6 +14,7 @@ use super::*;
 use crate::testing::{ago, mk_condition, mk_conditions, noon};
 
 mod conditions;
+mod findings;
 mod maintenance;
 
 fn mk_status() -> Status {
@@ -119,48 +120,58 @@ fn agents_get_a_grace_period_to_reconnect_after_a_server_restart() {
 
 #[test]
 fn removal_is_suggested_for_a_machine_that_has_been_disconnected_for_months() {
-    let next =
-        |seconds| evaluate(&mk_pool(1, &[(DisconnectCause::Silent, seconds)]), &mk_status()).problems.remove(0).next;
+    let next = |seconds| {
+        evaluate(&mk_pool(1, &[(DisconnectCause::Silent, seconds)]), &mk_status()).problems.remove(0).fix_line()
+    };
     assert!(next(300 * 86_400).starts_with("if it is gone for good: muster node remove w0"));
     assert!(next(600).starts_with("check its power"));
     let only = Node { only_control_plane: true, ..mk_pool(1, &[(DisconnectCause::Silent, 300 * 86_400)]).remove(0) };
-    assert!(!evaluate(&[only], &mk_status()).problems[0].next.contains("node remove"), "the fleet would refuse it");
+    assert!(
+        !evaluate(&[only], &mk_status()).problems[0].fix_line().contains("node remove"),
+        "the fleet would refuse it"
+    );
 }
 
 #[test]
-fn missing_network_plugin_is_tolerated_for_five_minutes_after_the_manifests_are_applied() {
-    let summarize = |manifests: Option<Manifests>, seconds| {
+fn missing_network_plugin_is_tolerated_for_five_minutes_after_the_addons_are_applied() {
+    let summarize = |addon: Option<AddonPhase>, seconds| {
         let mut node = Node { phase_since: ago(seconds), ..mk_pool(1, &[]).remove(0) };
         (node.phase, node.health_problem) = (Phase::WaitingForNodeReady.into(), HealthProblem::NoNetworkPlugin.into());
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
-        let manifests = manifests.map(|state| ManifestsStatus { state: state.into(), ..Default::default() });
-        let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
+        let addons = addon.iter().map(|phase| AddonStatus { phase: (*phase).into(), ..Default::default() }).collect();
+        let (cluster, status) = (Cluster { spec: Some((&spec).into()), addons, ..Cluster::default() }, mk_status());
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         crate::evaluate(&FleetView { nodes: vec![&node], clusters: vec![&cluster], ..known }).sentence
     };
     let needed = "1 problem: w0 has no network plugin.";
     assert_eq!(
-        [summarize(None, 10), summarize(Some(Manifests::Failed), 10), summarize(Some(Manifests::Applied), 300)],
+        [summarize(None, 10), summarize(Some(AddonPhase::Failed), 10), summarize(Some(AddonPhase::Progressing), 300)],
         [needed; 3]
     );
-    assert_ne!(summarize(Some(Manifests::Applied), 299), needed);
+    assert_ne!(summarize(Some(AddonPhase::Progressing), 299), needed);
 }
 
 #[test]
-fn manifests_that_fail_to_apply_need_attention_after_one_minute() {
-    let summarize = |state: Manifests, seconds| {
+fn addon_that_fails_needs_attention_after_one_minute_and_one_that_is_slow_after_five() {
+    let summarize = |reason: &str, seconds| {
         let spec = muster_cluster::ClusterSpec { name: "prod".into(), ..Default::default() };
-        let manifests = Some(ManifestsStatus { state: state.into(), since: ago(seconds), ..Default::default() });
-        let (cluster, status) = (Cluster { spec: Some((&spec).into()), manifests, ..Cluster::default() }, mk_status());
+        let (r#type, status) = ("AddonsReady".into(), ConditionStatus::False.into());
+        let condition = Condition {
+            r#type,
+            status,
+            reason: reason.into(),
+            last_transition_time: ago(seconds),
+            ..Default::default()
+        };
+        let cluster = Cluster { spec: Some((&spec).into()), conditions: vec![condition], ..Cluster::default() };
+        let status = mk_status();
         let known = FleetView { status: Some(&status), now: noon(), ..FleetView::default() };
         crate::evaluate(&FleetView { clusters: vec![&cluster], ..known }).sentence
     };
-    assert_eq!(
-        summarize(Manifests::Failed, 59),
-        "No action needed yet, but the manifests of prod could not be applied."
-    );
-    assert_eq!(summarize(Manifests::Failed, 60), "1 problem: the manifests of prod could not be applied.");
-    assert!(summarize(Manifests::Applied, 60).starts_with("No problems"));
+    assert_eq!(summarize("Failed", 59), "No action needed yet, but an add-on of prod could not be applied.");
+    assert_eq!(summarize("Degraded", 60), "1 problem: an add-on of prod is failing.");
+    assert!(summarize("Progressing", 299).starts_with("No action needed yet"));
+    assert_eq!(summarize("Progressing", 300), "1 problem: an add-on of prod has not rolled out yet.");
 }
 
 #[test]

@@ -53,7 +53,7 @@ fn render(state: &State) {
 pub(crate) fn apply_spec(spec: &ClusterSpec) {
     let ClusterSpec { name, key_algorithm, .. } = testing::mk_spec();
     // The first 2 are immutable, and the CLI sends the manifests separately.
-    let spec = ClusterSpec { name, key_algorithm, manifests: None, ..spec.clone() };
+    let spec = ClusterSpec { name, key_algorithm, addons: None, ..spec.clone() };
     replicate(&mut testing::mk_state(), UpdateCluster::new(CLUSTER.into(), 1, spec).into());
 }
 

@@ -59,7 +59,7 @@ metadata: { name: lab }
 spec:
   kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: cp, role: control-plane, nodes: [{ name: n1, address: 192.0.2.11 }, { name: n2 }, { name: n3 }] }
     - { name: worker, role: worker, nodes: [{ name: n4 }, { name: n5 }, { name: n6 }] }

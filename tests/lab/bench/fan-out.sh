@@ -60,7 +60,7 @@ metadata: { name: lab }
 spec:
   kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
   admission: bound
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: cp, role: control-plane, install: { software: bundle }, nodes: [{ name: n1 }] }
     - { name: worker, role: worker, install: { software: bundle }, nodes: [$(seq -s ', ' -f '{ name: n%g }' 2 $((WORKERS + 1)))] }

@@ -48,7 +48,7 @@ kind: Cluster
 metadata: { name: lab }
 spec:
   kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443", podSubnet: $POD_SUBNET }
-  manifests: [network-plugin.yaml]
+  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
     - { name: cp, role: control-plane, admission: bound, nodes: [{ name: n1 }] }
     - { name: worker, role: worker, names: hostname }

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_proto::AdminClient;
-use muster_proto::admin::v1::{ApplyClusterRequest, ManifestFile, ManifestFiles};
+use muster_proto::admin::v1::{AddonFile, AddonSource, AddonSources, ApplyClusterRequest};
 use muster_proto::join::v1::{self as join, agent_message::Message, join_service_client::JoinServiceClient, step};
 use muster_state::facts::{Finding, Preflight};
 use muster_tests::raw::{self, Applicant, Attached, Certified, Listener};
@@ -119,12 +119,19 @@ fn cluster_files(bench: &Bench) -> Result<()> {
         let pools: Value = ["a", "b"].into_iter().zip(nodes.chunks(2_700)).map(pool).collect();
         mk_request("named", json!({ "pools": pools }))
     })?;
-    bench.measure_cluster_file("2 MiB of manifests with tiny objects", |version| {
+    bench.measure_cluster_file("add-ons with 7 MiB of tiny objects", |version| {
         let list = format!("{{a: {version}}},").repeat(19_900);
         let object =
             |number| format!("apiVersion: v1\nkind: List{number}x\nmetadata: {{ name: a }}\nlist: [{list}]\n---\n");
-        let files = vec![ManifestFile { name: "a.yaml".into(), content: (0..13).map(object).collect() }];
-        Ok(ApplyClusterRequest { manifests: Some(ManifestFiles { files }), ..mk_request("manifests", json!({}))? })
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        std::io::Write::write_all(&mut encoder, (0..15).map(object).collect::<String>().as_bytes())?;
+        let files = vec![AddonFile { name: "a.yaml".into(), gzip: encoder.finish()? }];
+        let items =
+            ["a", "b", "c"].map(|name| AddonSource { name: name.into(), files: files.clone(), ..Default::default() });
+        Ok(ApplyClusterRequest {
+            addons: Some(AddonSources { items: items.into() }),
+            ..mk_request("addons", json!({}))?
+        })
     })
 }
 

@@ -126,7 +126,7 @@ impl MonitoredFleet {
         self.reads(["locked is locked", "a machine with a new disk enrols", "muster node unlock locked"], 9)?;
 
         self.expect_on_page_within("kubelet has no running kubelet", vanished, SILENT_DETECTION_LIMIT)?;
-        self.reads(["kubelet has no running", "its kubelet does not respond", "systemctl restart kubelet"], 9)?;
+        self.reads(["kubelet has no running", "the kubelet is not running", "systemctl restart kubelet"], 9)?;
         self.machine("cp")?.kill()?;
         self.reads(["cp is disconnected", "it was killed, or crashed", "it is the only control plane"], 9)?;
         // A join needs the API server, not the control plane's agent.

@@ -40,7 +40,7 @@ async fn server_rejects_spec_with_secret_without_echoing_it() -> Result<()> {
         content: fs::read(root().join("tests/vectors/cluster-rsa/pki/ca.crt"))?,
     }];
     let apply = ApplyClusterRequest { request_id: "a".into(), spec: spec(), ..Default::default() };
-    let create = CreateClusterRequest { request_id: "b".into(), spec: spec(), manifests: None };
+    let create = CreateClusterRequest { request_id: "b".into(), spec: spec(), addons: None };
     let import = ImportClusterRequest { request_id: "c".into(), spec: spec(), pki, ..Default::default() };
     for refused in [
         client.clusters().apply_cluster(apply).await.err(),

@@ -145,12 +145,20 @@ fn cluster_file_cannot_name_a_file_outside_its_directory_without_the_flag() -> R
     let relative = format!("../{}/key", elsewhere.path().file_name().context("a name")?.display());
     for source in [&*key.to_string_lossy(), &relative, "link"] {
         let file = format!("files: [{{ path: /etc/kubernetes/files/key, source: {source} }}]");
-        for field in [file, format!("manifests: [{source}]")] {
+        for field in [
+            file,
+            format!("addons: [{{ name: a, files: [{source}] }}]"),
+            format!("addons: [{{ name: a, chart: {source} }}]"),
+        ] {
             std::fs::write(&path, format!("{head}  {field}\n"))?;
             let apply = ["cluster", "apply", "--dry-run", "-f", &path.to_string_lossy()];
             let refused = server.muster(&apply)?;
             ensure!(refused.code != 0 && refused.stderr.contains("outside its directory"), "{field}: {refused:?}");
-            server.done(&[&apply[..], &["--allow-dir", &elsewhere.path().to_string_lossy()]].concat())?;
+            let allowed =
+                server.muster(&[&apply[..], &["--allow-dir", &elsewhere.path().to_string_lossy()]].concat())?;
+            // The file is no chart, which only Helm finds out.
+            let has_passed = if field.contains("chart") { allowed.stderr.contains("helm") } else { allowed.code == 0 };
+            ensure!(has_passed, "{field}: {allowed:?}");
         }
     }
     Ok(())

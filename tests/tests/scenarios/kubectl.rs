@@ -34,7 +34,7 @@ fn write_plugin(path: &Path) -> Result<()> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn manifests_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
+fn addons_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     let server = Server::bootstrap()?;
     let (plugin, describe) = (server.home().join("cni.yaml"), ["describe", "cluster", "prod"]);
     let named = plugin.display().to_string();
@@ -45,14 +45,14 @@ fn manifests_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
     fs::write(&plugin, "kind: Secret")?;
     refuses(&server, &create("prod"), "cni.yaml: object 1 has no apiVersion")?;
     write_plugin(&plugin)?;
-    // Re-sealing the manifests of 2 clusters needs more than one Raft log entry.
+    // Re-sealing the add-ons of 2 clusters needs more than one Raft log entry.
     server.done(&create("prod")).and_then(|_| server.done(&create("other")))?;
-    wait_for_description(&server, "cni.yaml (1 objects): waiting: the cluster has no control plane yet")?;
+    wait_for_description(&server, "1 objects): the cluster has no control plane yet")?;
     let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
     let lines = file.apply(&server)?;
     let mut plane = server.machine("cp1")?;
     plane.paste(&lines[0].line, "")?;
-    wait_for_description(&server, "cni.yaml (1 objects): applied")?;
+    wait_for_description(&server, "cni: Ready")?;
     wait_for_description(&server, "10.244.0.0/16")?;
 
     server.done(&["seal", "rotate"])?;
@@ -61,30 +61,30 @@ fn manifests_are_applied_to_the_cluster_whenever_they_change() -> Result<()> {
         if seal["dataKeys"].as_array().is_some_and(|keys| keys.len() == 1) { Ok(()) } else { Err(seal.to_string()) }
     })?;
     let path = server.home().join("prod.yaml").display().to_string();
-    let apply = |manifests: &str, options: &[&str]| {
-        fs::write(&path, format!("{}  manifests: {manifests}\n", file.text()))?;
+    let apply = |addons: &str, options: &[&str]| {
+        fs::write(&path, format!("{}  addons: {addons}\n", file.text()))?;
         server.done(&[&["cluster", "apply", "-f", &path], options].concat())
     };
     let applied_since = || {
         let clusters = server.json(&["get", "clusters"])?;
-        let prod = clusters["items"].as_array().into_iter().flatten().find(|it| it["manifests"]["state"] == "Applied");
-        prod.map(|it| it["manifests"]["since"].clone()).context("no manifests are applied")
+        let prod = clusters["items"].as_array().into_iter().flatten().find(|it| it["addons"][0]["phase"] == "Ready");
+        prod.map(|it| it["addons"][0]["since"].clone()).context("no add-on is applied")
     };
-    let first = applied_since()?;
-    assert_eq!(apply("[cni.yaml]", &[])?, "cluster/prod unchanged\n");
+    let (first, listed) = (applied_since()?, "[{ name: cni, files: [cni.yaml] }]");
+    assert_eq!(apply(listed, &[])?, "cluster/prod unchanged\n");
     assert_eq!(applied_since()?, first);
     write_plugin(&plugin)?;
-    let mut printed = apply("[cni.yaml]", &["--dry-run"])? + &apply("[cni.yaml]", &[])?;
-    ensure!(printed.matches("spec.manifests: objects in cni.yaml have changed").count() == 2, "{printed}");
-    wait_for_description(&server, "cni.yaml (1 objects): applied")?;
+    let mut printed = apply(listed, &["--dry-run"])? + &apply(listed, &[])?;
+    ensure!(printed.matches("spec.addons[cni]: cni.yaml changed").count() == 2, "{printed}");
+    wait_for_description(&server, "cni: Ready")?;
     assert_ne!(applied_since()?, first);
 
     for command in [&["get", "clusters", "-o", "yaml"][..], &describe, &["events"], &["audit", "export"]] {
         printed += &server.done(command)?;
     }
-    ensure!(printed.contains("SetManifests") && !(printed + &server.log()).contains(CANARY));
-    ensure!(apply("[]", &[])?.contains("spec.manifests: cni.yaml → (none)"));
-    ensure!(!server.done(&describe)?.contains("Manifests:"));
+    ensure!(printed.contains("SetAddons") && !(printed + &server.log()).contains(CANARY));
+    ensure!(apply("[]", &[])?.contains("spec.addons[cni]: removed"));
+    ensure!(!server.done(&describe)?.contains("Add-on:"));
     Ok(())
 }
 

@@ -19,7 +19,7 @@ metadata: { name: prod }
 spec:
   kubernetes: { version: v1.36.2, endpoint: 'k8s.prod:6443' }
   keyAlgorithm: ECDSA-P256
-  manifests: [manifest.yaml]
+  addons: [{ name: manifest, files: [manifest.yaml] }]
   files: [{ path: /etc/kubernetes/files/password, source: password }]
   pools: [{ name: cp, role: control-plane, count: 3 }]
 ";
@@ -52,7 +52,9 @@ fn diff_has_the_exit_codes_of_kubectl_and_lets_no_viewer_test_a_guess() -> Resul
     write_file(&server, "hunter3")?;
     let (changed, wrong_guess) = (diff(&[])?, diff(&["--config", &viewer, "-o", "json"])?);
     ensure!(
-        changed.code == 1 && changed.stdout.contains("files/password]") && changed.stdout.contains("manifests"),
+        changed.code == 1
+            && changed.stdout.contains("files/password]")
+            && changed.stdout.contains("spec.addons[manifest]"),
         "{changed:?}"
     );
     assert_eq!((wrong_guess.code, wrong_guess.stdout), (0, right_guess.stdout));

@@ -40,7 +40,7 @@ fn certificates_keep_renewing_over_years_with_long_outages() -> Result<()> {
         let plane = fixture.cluster().map_err(|error| format!("{error:#}"))?["controlPlaneCertificates"][0].take();
         (plane["message"] == "the cluster is paused").then(|| plane["next"].clone()).ok_or(plane.to_string())
     })?;
-    ensure!(next == "muster cluster resume prod", "{next}");
+    ensure!(next == "`muster cluster resume prod`", "{next}");
     fixture.fleet.run_ok(&["cluster", "resume", "prod"])?;
     // Agents re-authenticate after the clock jump. The command does not wait for an agent that is
     // reconnecting, so it may need a retry.

@@ -148,7 +148,7 @@ async fn kubelet_certificate_is_reported_only_after_it_has_expired() {
     machine.remove(&API_SERVER.path()).unwrap();
     let worker = kubeadm.preflight(JoinProgress { joined: true, begun: true }).await;
     let found = worker.finding("KubeletCertificate").unwrap();
-    assert!(found.message.contains("has expired") && found.message.contains("muster node remove"), "{found:?}");
+    assert!(found.message.contains("has expired") && !found.message.contains("remove"), "{found:?}");
 }
 
 #[test]

@@ -19,13 +19,35 @@ pub(crate) const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 /// The environment files from which kubeadm's systemd unit reads kubelet flags.
 pub(crate) const FLAG_FILES: [&str; 3] = [KUBELET_FLAGS, "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
 
+/// The agent's record of the node software that it has installed.
+pub(crate) const SOFTWARE_RECORD: &str = "/var/lib/muster-software/installed.json";
+
+/// Returns the SHA-256 of each image archive that the agent has imported.
+pub(crate) fn imported_archives(host: &dyn Host) -> Vec<String> {
+    let record: serde_json::Value =
+        serde_json::from_str(&content::read_text(host, SOFTWARE_RECORD)).unwrap_or_default();
+    record["archives"].as_object().into_iter().flat_map(|all| all.keys().cloned()).collect()
+}
+
+/// Returns the flags in an environment file or a systemd unit, such as `--v`, each with its value.
+pub(crate) fn flag_values(text: &str) -> Vec<(&str, &str)> {
+    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let is_gap = |ch: char| ch.is_whitespace() || "\"'=\\".contains(ch);
+    let words: Vec<&str> = lines.flat_map(|line| line.split(is_gap)).filter(|word| !word.is_empty()).collect();
+    let value = |at: usize| words.get(at + 1).filter(|next| !next.starts_with("--")).copied().unwrap_or_default();
+    let named = words.iter().enumerate().filter(|(_, word)| word.len() > 2 && word.starts_with("--"));
+    named.map(|(at, word)| (*word, value(at))).collect()
+}
+
 /// Returns the flag names in an environment file.
 pub(crate) fn flags(text: &str) -> impl Iterator<Item = &str> {
-    let words = text
-        .lines()
-        .filter(|line| !line.trim_start().starts_with('#'))
-        .flat_map(|line| line.split([' ', '"', '\'', '=']));
-    words.filter(|word| word.len() > 2 && word.starts_with("--"))
+    flag_values(text).into_iter().map(|(name, _)| name)
+}
+
+/// Returns the value that [`FLAG_FILES`] give a kubelet flag, such as `--node-ip`.
+pub(crate) fn kubelet_flag(host: &dyn Host, name: &str) -> Option<String> {
+    let text = FLAG_FILES.map(|file| content::read_text(host, file).to_string()).join("\n");
+    flag_values(&text).into_iter().rfind(|(flag, _)| *flag == name).map(|(_, value)| value.to_owned())
 }
 
 /// Returns the SHA-256 of the flag names in each of [`FLAG_FILES`]. Their values differ between nodes.

@@ -11,6 +11,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use muster_cluster::Cause;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use rustls::sign::CertifiedKey;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::Deserialize;
@@ -20,8 +21,10 @@ use super::Kubeadm;
 use super::call::{self, CallOutcome};
 use super::cause::Diagnosis;
 use super::certificates::CertificateInfo;
+use super::change_detection::KUBELET_CONFIG;
 use super::scrub::Scrubber;
 use crate::host::Host;
+use crate::host::content::read_text;
 use crate::jobs::{Job, JobReporter};
 
 /// The PEM file with the kubelet's current client certificate and key. It may be a symlink.
@@ -36,6 +39,9 @@ pub(crate) const WRITTEN: &str = "/var/lib/kubelet/pki/kubelet-client-muster.pem
 /// The self-signed serving certificate and key that the kubelet generates at its first start.
 pub(crate) const SERVING: [&str; 2] = ["/var/lib/kubelet/pki/kubelet.crt", "/var/lib/kubelet/pki/kubelet.key"];
 
+const KUBECONFIG: &str = "/etc/kubernetes/kubelet.conf";
+const CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
+
 /// The kubeconfig that the kubelet uses to request its first certificate.
 pub(crate) const BOOTSTRAP: &str = "/etc/kubernetes/bootstrap-kubelet.conf";
 
@@ -45,9 +51,87 @@ pub(crate) fn is_broken(host: &dyn Host) -> bool {
     host.exists(CURRENT) && !host.read(CURRENT).is_ok_and(|pem| has_certificate_and_key(&pem))
 }
 
+/// Describes the fault in the kubelet's credentials that the job `reissue-kubelet-certificate` repairs,
+/// if there is one.
+pub(crate) fn fault(host: &dyn Host) -> Option<&'static str> {
+    // With a bootstrap token, the kubelet creates its certificate and its kubeconfig itself.
+    let is_missing = !host.exists(CURRENT) && !host.exists(BOOTSTRAP) && read_text(host, KUBECONFIG).contains(CURRENT);
+    if is_broken(host) {
+        Some("its kubelet's certificate is empty or half written, as after a power cut")
+    } else if is_missing {
+        Some("its kubelet's certificate is missing")
+    } else if expired(host).is_some() {
+        Some("its kubelet's certificate has expired, for example after a long shutdown")
+    } else if host.read(CURRENT).is_ok_and(|pem| has_other_key(&Zeroizing::new(pem))) {
+        Some("its kubelet's key does not belong to its certificate")
+    } else if lacks_kubeconfig(host) {
+        Some("its kubelet's kubeconfig is empty or missing")
+    } else {
+        has_damaged_serving_key(host).then_some("its kubelet's serving key is damaged")
+    }
+}
+
+fn has_other_key(pem: &[u8]) -> bool {
+    let (Ok(certificate), Ok(key)) = (CertificateDer::from_pem_slice(pem), PrivateKeyDer::from_pem_slice(pem)) else {
+        return false;
+    };
+    let pair = CertifiedKey::from_der(vec![certificate], key, &muster_trust::provider());
+    matches!(pair, Err(rustls::Error::InconsistentKeys(_)))
+}
+
+fn lacks_kubeconfig(host: &dyn Host) -> bool {
+    host.size(KUBECONFIG) == 0 && host.size(CA_FILE) > 0 && host.size(KUBELET_CONFIG) > 0 && !host.exists(BOOTSTRAP)
+}
+
+/// Checks whether the key of a serving certificate that the kubelet has generated cannot be loaded. Its
+/// issuer is `NODE-ca@TIME` (client-go util/cert).
+fn has_damaged_serving_key(host: &dyn Host) -> bool {
+    let [certificate, key] = SERVING.map(|path| Zeroizing::new(host.read(path).unwrap_or_default()));
+    let is_generated = CertificateDer::from_pem_slice(&certificate).is_ok_and(|der| {
+        x509_parser::parse_x509_certificate(&der).is_ok_and(|(_, it)| it.issuer().to_string().contains("-ca@"))
+    });
+    // The kubelet writes the key after the certificate.
+    is_generated && !key.is_empty() && PrivateKeyDer::from_pem_slice(&key).is_err()
+}
+
+/// Writes the kubelet's kubeconfig for `endpoint` if it is lost, and deletes a damaged serving key with
+/// its certificate, which the kubelet generates again.
+pub(crate) fn repair_other_files(host: &dyn Host, endpoint: &str) -> io::Result<()> {
+    if has_damaged_serving_key(host) {
+        SERVING.iter().rev().try_for_each(|path| host.remove(path))?;
+    }
+    if !lacks_kubeconfig(host) {
+        return Ok(());
+    }
+    let ca = STANDARD.encode(host.read(CA_FILE)?);
+    // The names are those that the kubelet writes after its TLS bootstrap.
+    let kubeconfig = format!(
+        "apiVersion: v1
+kind: Config
+clusters:
+- name: default-cluster
+  cluster:
+    certificate-authority-data: {ca}
+    server: https://{endpoint}
+users:
+- name: default-auth
+  user:
+    client-certificate: {CURRENT}
+    client-key: {CURRENT}
+contexts:
+- name: default-context
+  context:
+    cluster: default-cluster
+    user: default-auth
+current-context: default-context
+"
+    );
+    host.write_atomic(KUBECONFIG, 0o600, kubeconfig.as_bytes())
+}
+
 /// Checks whether the kubelet has a kubeconfig and a certificate, and so needs no bootstrap token.
 pub(crate) fn is_in_use(host: &dyn Host) -> bool {
-    host.exists("/etc/kubernetes/kubelet.conf") && host.exists(CURRENT) && !is_broken(host)
+    host.exists(KUBECONFIG) && host.exists(CURRENT) && !is_broken(host)
 }
 
 /// Returns the kubelet's certificate if it has expired. The kubelet cannot renew an expired

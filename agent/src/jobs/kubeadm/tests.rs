@@ -6,6 +6,7 @@ mod adoption;
 mod checks;
 mod failures;
 mod hints;
+mod joined;
 mod network;
 mod real_kubeadm;
 mod reset_guard;

@@ -1,4 +1,4 @@
-//! The inputs that the checks before a join share.
+//! The inputs that the checks share.
 
 use crate::host::Host;
 use crate::preflight::{Finding, Preflight, Requirements};

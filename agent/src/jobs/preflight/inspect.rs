@@ -1,5 +1,5 @@
 //! The `inspect` job, which runs the preflight checks on demand. Otherwise the agent repeats them
-//! on a joined machine only when a binary or kubeadm file changes.
+//! on a joined machine only when it detects a change.
 
 use tracing::Instrument as _;
 

@@ -1,12 +1,12 @@
-//! Pre-join checks for problems that kubeadm misses or explains poorly. Listing a check in the
+//! Checks for problems that kubeadm misses or explains poorly. Listing a check in the
 //! cluster file's `ignorePreflightErrors` downgrades it to a warning.
 
 use super::checks::{Checks, KUBELET_UNIT};
 use super::system;
 use crate::host::{EntryKind, Host};
-use crate::jobs::kubeadm::certificates;
 use crate::jobs::kubeadm::membership::ETCD_DIR;
 use crate::jobs::kubeadm::traces::KUBELET_PORT;
+use crate::jobs::kubeadm::{certificates, change_detection};
 use crate::jobs::virtual_ip::preflight;
 use crate::preflight::{Finding, Preflight, Requirements};
 
@@ -69,12 +69,16 @@ pub(super) async fn sandbox_image(host: &dyn Host, requirements: &Requirements, 
 pub(super) async fn findings(host: &dyn Host, requirements: &Requirements, report: &Preflight) -> Vec<Finding> {
     let mut checks = Checks { host, requirements, report, findings: Vec::new() };
     checks.ports();
+    checks.other_distributions();
     checks.etcd_directory();
     checks.kubelet();
+    checks.storage();
     checks.files();
     checks.address();
     checks.network();
+    checks.bridge_netfilter();
     checks.system();
+    checks.kubeadm_version();
     checks.reach().await;
     if let Some(required) = &requirements.virtual_ip
         && let Err(message) = Box::pin(preflight::check(host, required)).await
@@ -96,8 +100,8 @@ impl Checks<'_> {
     /// Records a preflight finding with the problem `seen` and the hint `fix`. A `fatal` finding
     /// becomes a warning if `ignorePreflightErrors` lists `check`.
     pub(super) fn find(&mut self, check: &str, fatal: bool, seen: &str, fix: &str) {
-        let (message, fatal) = (format!("{seen}. Fix: {fix}"), fatal && !self.requirements.ignores(check));
-        self.findings.push(Finding { check: check.to_owned(), message, fatal });
+        let fatal = fatal && !self.requirements.ignores(check);
+        self.findings.push(Finding { fatal, ..Finding::warning(check, seen, fix) });
     }
 
     /// Records a preflight warning with the problem `seen` and the hint `fix`, unless
@@ -119,7 +123,7 @@ impl Checks<'_> {
     }
 
     /// Returns the sorted paths of the files in a directory.
-    fn paths_in(&self, directory: &str) -> Vec<String> {
+    pub(super) fn paths_in(&self, directory: &str) -> Vec<String> {
         let mut names = self.host.files(directory).unwrap_or_default();
         names.sort_unstable();
         names.iter().map(|name| format!("{directory}/{name}")).collect()
@@ -168,6 +172,9 @@ impl Checks<'_> {
         if !taken.is_empty() {
             self.find("PortsInUse", fatal, &taken.join(", "), &format!("{fix}{of_api}"));
         }
+    }
+
+    pub(super) fn other_distributions(&mut self) {
         let is_enabled =
             |name: &&str| self.host.exists(&format!("/etc/systemd/system/multi-user.target.wants/{name}.service"));
         if let Some(name) = DISTRIBUTIONS.into_iter().find(is_enabled) {
@@ -213,17 +220,13 @@ impl Checks<'_> {
         let mut flags = Vec::new();
         for file in files.chain(KUBELET_FILES.into_iter().chain([KUBELET_UNIT]).map(str::to_owned)) {
             let text = self.settings_in(&file);
-            let is_gap = |ch: char| ch.is_whitespace() || "\"'=\\".contains(ch);
-            let words: Vec<&str> = text.split(is_gap).filter(|word| !word.is_empty()).collect();
-            for (at, word) in words.iter().enumerate() {
-                let value = words.get(at + 1).filter(|next| !next.starts_with("--")).copied().unwrap_or_default();
-                flags.extend(word.strip_prefix("--").map(|name| (file.clone(), name.to_owned(), value.to_owned())));
-            }
+            let own = change_detection::flag_values(&text).into_iter();
+            flags.extend(own.map(|(name, value)| (file.clone(), name[2..].to_owned(), value.to_owned())));
         }
         flags
     }
 
-    fn kubelet(&mut self) {
+    pub(super) fn kubelet(&mut self) {
         let flags = self.kubelet_flags();
         for (file, name, value) in &flags {
             let wanted = self.requirements.kubelet_flags.get(name);
@@ -277,13 +280,6 @@ impl Checks<'_> {
             let seen = format!("the cluster's settings refer to {path}, which does not exist on this machine");
             self.find("FileMissing", true, &seen, fix);
         }
-        let written = ["/etc/kubernetes", KUBELET_DIR, &requirements.etcd_dir];
-        if let Some(dir) = written.into_iter().find(|dir| !dir.is_empty() && self.host.volume(dir).read_only) {
-            let seen = format!("{dir} is on a read-only file system, and kubeadm has to write there");
-            self.find("ReadOnly", true, &seen, "mount a writable one there; check `dmesg` for disk errors");
-        } else if let Some(seen) = self.disk_pressure() {
-            self.warn("DiskSpace", &seen, "free space there, or grow the partition");
-        }
         let plugins = &requirements.volume_plugin_dir;
         if !plugins.is_empty() && !self.host.exists(plugins) && self.host.volume(plugins).read_only {
             let seen = format!(
@@ -299,6 +295,16 @@ impl Checks<'_> {
         if let Some(path) = earlier.iter().find(|path| self.host.exists(path) && self.report.leftovers.is_empty()) {
             let seen = format!("{path} already exists, and kubeadm fails if it belongs to another cluster");
             self.warn("EarlierCertificates", &seen, "remove the file if it is from another cluster");
+        }
+    }
+
+    pub(super) fn storage(&mut self) {
+        let written = ["/etc/kubernetes", KUBELET_DIR, &self.requirements.etcd_dir];
+        if let Some(dir) = written.into_iter().find(|dir| !dir.is_empty() && self.host.volume(dir).read_only) {
+            let seen = format!("{dir} is on a read-only file system, and kubeadm has to write there");
+            self.find("ReadOnly", true, &seen, "mount a writable one there; check `dmesg` for disk errors");
+        } else if let Some(seen) = self.disk_pressure() {
+            self.warn("DiskSpace", &seen, "free space there, or grow the partition");
         }
     }
 

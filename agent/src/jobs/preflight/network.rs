@@ -96,7 +96,7 @@ impl Checks<'_> {
         }
     }
 
-    fn name_servers(&mut self) {
+    pub(super) fn name_servers(&mut self) {
         let default_path = if self.host.exists(SYSTEMD_RESOLV_CONF) { SYSTEMD_RESOLV_CONF } else { "/etc/resolv.conf" };
         let file = if self.requirements.resolv_conf.is_empty() {
             default_path
@@ -150,7 +150,7 @@ impl Checks<'_> {
         })
     }
 
-    fn proxies(&mut self) {
+    pub(super) fn proxies(&mut self) {
         let endpoint = split(&self.requirements.endpoint).map(|(host, port)| (host.to_owned(), port));
         // Network plugins inherit the runtime's environment and connect to the first Service IP.
         let services = subnets(&self.requirements.service_subnet).next();

@@ -37,6 +37,13 @@ fn hosts_dirs(settings: &str) -> impl Iterator<Item = &str> {
     settings.lines().filter_map(|line| system::value_of(line, "config_path"))
 }
 
+fn start_connections(targets: Vec<Target>) -> JoinSet<(Option<String>, Target)> {
+    let connect = |target: Target| async move {
+        (muster_dial::tcp(&target.0, LIMIT).await.err().map(|why| why.to_string()), target)
+    };
+    targets.into_iter().map(connect).collect()
+}
+
 impl Checks<'_> {
     pub(super) async fn reach(&mut self) {
         let mut targets = self.registries().await;
@@ -45,13 +52,16 @@ impl Checks<'_> {
                 "start etcd there, or open its ports in any firewalls; control planes need 2379 and 2380 both ways";
             targets.push((authority.clone(), "Etcd", "etcd".to_owned(), fix.to_owned()));
         }
-        let mut tries = JoinSet::new();
-        for target in targets {
-            tries.spawn(
-                async move { (muster_dial::tcp(&target.0, LIMIT).await.err().map(|why| why.to_string()), target) },
-            );
-        }
+        let tries = start_connections(targets);
         self.endpoint().await;
+        self.report_failures(tries).await;
+    }
+
+    pub(super) async fn connect(&mut self, targets: Vec<Target>) {
+        self.report_failures(start_connections(targets)).await;
+    }
+
+    async fn report_failures(&mut self, tries: JoinSet<(Option<String>, Target)>) {
         let mut tried = tries.join_all().await;
         // Sort to keep the report deterministic.
         tried.sort_by(|(_, one), (_, other)| one.cmp(other));
@@ -157,11 +167,6 @@ impl Checks<'_> {
         if requirements.image_repository.is_empty() || self.report.cri_socket.is_empty() {
             return Vec::new();
         }
-        let local_images = self.host.images(&self.report.cri_socket).await.unwrap_or_default();
-        let has = |image: &str| local_images.iter().any(|name| name.starts_with(image));
-        let has_mirrors = settings.contains("registry.mirrors.")
-            || self.with_drop_ins("/etc/containers/registries.conf").contains("location");
-        let is_direct = !has_mirrors && self.proxy_of(&self.runtime()).is_none();
         let named = system::sandbox_image(&settings);
         let sandbox = named.map_or_else(|| format!("{DEFAULT_REGISTRY}/pause"), str::to_owned);
         let of_cluster = format!(
@@ -169,12 +174,29 @@ impl Checks<'_> {
             requirements.image_repository,
             requirements.kubernetes_version.replace('+', "_")
         );
-        let mut targets: Vec<Target> = Vec::new();
         let of_sandbox = "that is the runtime's sandbox image, and imageRepository does not change it: set sandbox_image in \
                           /etc/containerd/config.toml (`sandbox` from containerd 2 on, pause_image for CRI-O), and restart the runtime";
         let default_fix = "give the runtime's service HTTPS_PROXY or a mirror, set kubeadm.cluster.imageRepository to another \
              registry, or load the images beforehand (`ctr -n k8s.io images import`)";
-        for (image, fix) in [(of_cluster, default_fix), (sandbox, of_sandbox)] {
+        self.registries_of(vec![(of_cluster, default_fix), (sandbox, of_sandbox)]).await
+    }
+
+    /// Returns the registries of those `images` that the runtime lacks. Each image comes with its hint.
+    pub(super) async fn registries_of(&self, images: Vec<(String, &'static str)>) -> Vec<Target> {
+        let settings = self.runtime_settings();
+        let local_images = self.host.images(&self.report.cri_socket).await.unwrap_or_default();
+        // An image without a tag stands for all of its tags.
+        let has = |image: &str| {
+            local_images
+                .iter()
+                .filter_map(|name| name.strip_prefix(image))
+                .any(|rest| rest.is_empty() || rest.starts_with([':', '@']))
+        };
+        let has_mirrors = settings.contains("registry.mirrors.")
+            || self.with_drop_ins("/etc/containers/registries.conf").contains("location");
+        let is_direct = !has_mirrors && self.proxy_of(&self.runtime()).is_none();
+        let mut targets: Vec<Target> = Vec::new();
+        for (image, fix) in images {
             // Without a dot or a port, the first component is not a host name.
             let Some(host) = image.split('/').next().filter(|host| host.contains(['.', ':'])) else { continue };
             let authority = if split(host).is_some() { host.to_owned() } else { format!("{host}:443") };

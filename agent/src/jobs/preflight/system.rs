@@ -6,9 +6,9 @@ use muster_cluster::release::minor;
 use super::checks::{Checks, KUBELET_UNIT};
 use crate::jobs::kubeadm::traces::KUBELET_PORT;
 
-const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
+pub(super) const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
 /// The default directory of CNI plugin binaries.
-const CNI_DIR: &str = "/opt/cni/bin";
+pub(super) const CNI_DIR: &str = "/opt/cni/bin";
 
 /// Services that enable swap without `/etc/fstab`, each with the hint for disabling it.
 const SWAP_SERVICES: [(&str, &str); 5] = [
@@ -39,13 +39,16 @@ impl Checks<'_> {
         self.mounts();
         self.next_boot();
         self.services();
+        if self.report.container_runtime.starts_with("containerd") {
+            self.containerd();
+        }
+    }
+
+    pub(super) fn kubeadm_version(&mut self) {
         let (own, wanted) = (&self.report.kubeadm_version, &self.requirements.kubernetes_version);
         if minor(own).zip(minor(wanted)).is_some_and(|(own, wanted)| own < wanted) {
             let seen = format!("kubeadm {own} is older than the cluster's {wanted}, which kubeadm does not support");
             self.warn("KubeadmOlder", &seen, &format!("install kubeadm and the kubelet at {wanted}"));
-        }
-        if self.report.container_runtime.starts_with("containerd") {
-            self.containerd();
         }
     }
 
@@ -67,7 +70,7 @@ impl Checks<'_> {
         }
     }
 
-    fn kernel(&mut self) {
+    pub(super) fn bridge_netfilter(&mut self) {
         let host = self.host;
         if host.exists("/proc/sys/net/ipv4") && self.text("/proc/sys/net/bridge/bridge-nf-call-iptables") != "1" {
             let seen = "net.bridge.bridge-nf-call-iptables is not 1: Flannel does not start, and Pods on a bridge cannot \
@@ -76,6 +79,10 @@ impl Checks<'_> {
                  set this in /etc/sysctl.d";
             self.warn("BridgeNetfilter", seen, fix);
         }
+    }
+
+    fn kernel(&mut self) {
+        let host = self.host;
         if host.exists("/dev/null") && !host.exists("/dev/kmsg") {
             let seen = "there is no /dev/kmsg, as in an LXC container, and the kubelet does not start without it";
             self.warn(

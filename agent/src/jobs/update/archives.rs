@@ -55,7 +55,7 @@ fn names_in_manifest(manifest: &Value) -> Vec<String> {
 
 impl Upgrade<'_> {
     /// Checks whether the node's images come from a bundle. Its archives also hold the images of the
-    /// cluster's manifests, so they are imported even if kubeadm's images are present.
+    /// cluster's add-ons, so they are imported even if kubeadm's images are present.
     pub(super) fn uses_bundle(&self) -> bool {
         self.target.software == Some(SoftwareSource::Bundle)
     }

@@ -15,7 +15,7 @@ use super::archives::is_archive;
 use super::binaries::{self, Program, is_runtime_file};
 use super::checkpoint::STAGE;
 use crate::jobs::artifact::download_limit::{MIB, reserved_bytes};
-use crate::jobs::preflight::unreachable_registry;
+use crate::jobs::preflight::{unreachable_registries, unreachable_registry};
 use crate::jobs::{done, failed, map_failure_message};
 use crate::report::{JobResult, Observations};
 
@@ -45,6 +45,14 @@ impl Upgrade<'_> {
     /// Runs the `check-update` job, a dry run of the preparations for an upgrade. The result lists
     /// one problem per line. The job succeeds if all problems are only warnings.
     pub(super) async fn check_update(&self) -> Result<Observations, JobResult> {
+        if !self.target.images.is_empty() {
+            let unreachable = Box::pin(unreachable_registries(self.host, &self.target.images)).await;
+            return if unreachable.is_empty() {
+                Ok(done(String::new()))
+            } else {
+                Err(failed(Cause::ImagePull, unreachable.join("; ")))
+            };
+        }
         let programs = self.outdated(&binaries::ALL).await;
         let mut problems = Vec::from_iter(problem(ProblemKind::Error, self.check_machine()));
         problems.extend(problem(ProblemKind::CgroupV1, self.check_cgroups()));

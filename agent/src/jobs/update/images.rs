@@ -13,8 +13,8 @@ use crate::clients::api::Request;
 use crate::host::ImageState;
 use crate::host::static_pods::ETCD;
 use crate::jobs::configuration::render::{self, CONFIG};
-use crate::jobs::failed;
-use crate::report::JobResult;
+use crate::jobs::{done, failed};
+use crate::report::{JobResult, Observations};
 
 /// Substrings of image names that identify the images that a worker needs. A drain can move
 /// CoreDNS to any worker.
@@ -79,6 +79,14 @@ impl Upgrade<'_> {
         let fetched = self.fetch_missing(&pulls.socket, images).await;
         pulls.end(fetched.is_ok()).await;
         fetched
+    }
+
+    /// Runs the `import-images` job. It leaves the staging directory as it is, which may belong to an
+    /// upgrade that has stopped.
+    pub(super) async fn import_images(&self) -> Result<Observations, JobResult> {
+        self.phase("import");
+        self.ensure_images(&[]).await?;
+        Ok(done(format!("imported the images of the bundle {}", self.target.version)))
     }
 
     async fn fetch_missing(&self, socket: &str, images: &[String]) -> Result<(), JobResult> {

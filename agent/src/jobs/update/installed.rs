@@ -10,10 +10,10 @@ use sha2::{Digest as _, Sha256};
 use super::Upgrade;
 use crate::host::Host;
 use crate::host::content::read_text;
+use crate::jobs::kubeadm::change_detection::SOFTWARE_RECORD as RECORD;
 use crate::jobs::write_failure;
 use crate::report::JobResult;
 
-const RECORD: &str = "/var/lib/muster-software/installed.json";
 /// The start of the first line of a generated file. The checksum of the other lines follows.
 const HEADER: &str = "# Written by Muster, which stops updating this file once you edit it. Checksum: ";
 
@@ -45,7 +45,7 @@ pub(super) struct Binaries {
 }
 
 impl Installed {
-    pub(crate) fn load(host: &dyn Host) -> Self {
+    pub(super) fn load(host: &dyn Host) -> Self {
         serde_json::from_slice(&host.read(RECORD).unwrap_or_default()).unwrap_or_default()
     }
 

@@ -16,6 +16,7 @@ use crate::host::content::read_text;
 use crate::host::static_pods::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::host::{Call, Host, PodProcess};
 use crate::jobs::configuration::render;
+use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, kubelet_flag};
 use crate::jobs::kubeadm::logs;
 use crate::jobs::{failed, virtual_ip, write_failure};
 use crate::report::JobResult;
@@ -94,11 +95,33 @@ async fn end_all(host: &dyn Host) -> Result<(), String> {
     Ok(())
 }
 
+/// Deletes the checkpoints of the CPU and memory managers if they were written under another policy
+/// than the configured one, because the stopped kubelet would refuse to start with them. Only the
+/// update of a drained node, or its rollback, changes a policy.
+fn remove_outdated_checkpoints(host: &dyn Host) -> Result<(), String> {
+    // Drop-in files may override the policy.
+    if kubelet_flag(host, "--config-dir").is_some() {
+        return Ok(());
+    }
+    let config = crate::jobs::configuration::manifest::parse(&read_text(host, KUBELET_CONFIG));
+    for manager in ["cpu", "memory"].into_iter().filter(|_| config.is_object()) {
+        let path = format!("/var/lib/kubelet/{manager}_manager_state");
+        let Ok(checkpoint) = serde_json::from_str::<serde_json::Value>(&read_text(host, &path)) else { continue };
+        let flag = kubelet_flag(host, &format!("--{manager}-manager-policy"));
+        let policy = flag.as_deref().or(config[format!("{manager}ManagerPolicy")].as_str()).unwrap_or("none");
+        if checkpoint["policyName"].as_str().is_some_and(|name| !name.eq_ignore_ascii_case(policy)) {
+            host.remove(&path).map_err(|error| format!("cannot remove {path}: {error}"))?;
+        }
+    }
+    Ok(())
+}
+
 async fn start_kubelet(host: &dyn Host) -> Result<(), String> {
+    let removed = remove_outdated_checkpoints(host);
     let reloaded = systemctl(host, &["daemon-reload"]).await;
     systemctl(host, &["start", "kubelet"]).await?;
     host.remove(STOPPED).map_err(|error| format!("cannot remove {STOPPED}: {error}"))?;
-    reloaded
+    removed.and(reloaded)
 }
 
 /// Terminates the processes listed in [`STOPPED`] and starts the kubelet.

@@ -16,6 +16,7 @@ use serde_json::Value;
 
 use super::config_map::leaves::List;
 use crate::claim::{CLAIM_MAX, clip_to};
+use crate::drift::Addon;
 pub use document::Document;
 pub use keep::keep_lines;
 
@@ -55,6 +56,20 @@ pub enum Component {
     /// The ConfigMap `kube-proxy`.
     #[strum(serialize = "kube-proxy")]
     ProxyConfig,
+    /// The DaemonSet of kube-proxy.
+    #[strum(serialize = "DaemonSet kube-proxy")]
+    ProxyDaemonSet,
+    /// The Deployment of CoreDNS.
+    #[strum(serialize = "Deployment coredns")]
+    DnsDeployment,
+}
+
+impl Component {
+    /// Checks whether this is a workload that only kubeadm can return to its defaults.
+    #[must_use]
+    pub const fn is_workload(self) -> bool {
+        matches!(self, Self::ProxyDaemonSet | Self::DnsDeployment)
+    }
 }
 
 /// The kind of setting that was changed.
@@ -91,6 +106,13 @@ impl Difference {
     pub fn of_file(path: &str) -> Self {
         let name = clip_to(path, CLAIM_MAX);
         Self { component: Component::File, kind: Kind::Field, name, value: Some(REDACTED.to_owned()) }
+    }
+
+    /// Returns the difference for the field at `path` of one of kubeadm's add-ons.
+    #[must_use]
+    pub fn of_addon(addon: Addon, path: &str) -> Self {
+        let component = if addon == Addon::Proxy { Component::ProxyDaemonSet } else { Component::DnsDeployment };
+        Self { component, ..Self::of_file(path) }
     }
 
     /// Returns the difference for a ConfigMap's document that cannot be compared because of `fault`.
@@ -149,7 +171,9 @@ impl Difference {
 
     fn describe(&self) -> String {
         let Self { component, kind, name, value } = self;
-        if *component == Component::File {
+        if component.is_workload() {
+            return format!("{component}: {name} was changed");
+        } else if *component == Component::File {
             return format!("file {name} was {}", if value.is_some() { "edited" } else { "removed" });
         }
         if let [list @ .., san] = &split_path(name)[..]

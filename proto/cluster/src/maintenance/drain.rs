@@ -138,6 +138,8 @@ pub struct Drain {
     pub verify: Vec<NodeCheck>,
     /// Whether to read the Leases of the controller manager and the scheduler.
     pub reads_leases: bool,
+    /// The workloads of the add-ons that the running rollout waits for.
+    pub workloads: Vec<crate::addon::ObjectId>,
 }
 
 /// A Node to drain.
@@ -177,8 +179,8 @@ pub struct Drained {
     /// The leader election Leases, keyed by the cluster condition that each determines, or the
     /// error from reading them. `None` unless [`Drain::reads_leases`] is set.
     pub leases: Option<Result<BTreeMap<ClusterCondition, Lease>, String>>,
-    /// The reason why the rollout of kube-proxy or CoreDNS could not be confirmed. `None` if both
-    /// have rolled out.
+    /// The reason why the rollout of kube-proxy, CoreDNS or one of [`Drain::workloads`] could not be
+    /// confirmed. `None` if all have rolled out.
     pub addons: Option<AddonProblem>,
 }
 

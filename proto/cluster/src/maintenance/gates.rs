@@ -122,7 +122,7 @@ pub enum Lease {
     Held(String),
 }
 
-/// The reason why the rollout of an add-on (kube-proxy or CoreDNS) could not be confirmed.
+/// The reason why the rollout of an add-on could not be confirmed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct AddonProblem {
@@ -131,4 +131,9 @@ pub struct AddonProblem {
     /// The Node of the failing Pod, if that Pod is the add-on's only problem or its Node is being
     /// removed. Otherwise empty. The problem does not hold up the maintenance of this Node.
     pub node: String,
+    /// Whether a container fails, as opposed to only starting.
+    pub is_failing: bool,
+    /// Whether the add-on is one of the cluster file, which holds up only a rollout. Otherwise it is
+    /// kube-proxy or CoreDNS.
+    pub is_of_rollout: bool,
 }

@@ -60,6 +60,10 @@ pub struct Target {
     /// Whether `update-kubelet` must roll back unless the updated node starts a new probe Pod.
     #[serde(skip_serializing_if = "crate::is_default")]
     pub probe: bool,
+    /// The container images that an add-on needs. If there are any, `check-update` only checks that the
+    /// machine has them or reaches their registries.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub images: Vec<String>,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not

@@ -17,7 +17,7 @@ use aws_lc_rs::digest;
 use flate2::read::MultiGzDecoder;
 use indicatif::HumanBytes;
 use muster_cluster::artifact::{self, Artifact, ArtifactFile, ArtifactKind};
-use muster_kubeadm::version::KubernetesVersion;
+use muster_kubeadm::{addons::image::Reference, version::KubernetesVersion};
 use serde::Serialize;
 use tempfile::NamedTempFile;
 
@@ -26,7 +26,7 @@ use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::new_file;
 use cache::Cache;
-use images::{Reference, RegistryMirror};
+use images::RegistryMirror;
 use releases::Release;
 
 /// The size limit of a checksum file, in bytes.
@@ -50,7 +50,7 @@ pub struct Args {
     /// CPU architecture of the machines
     #[arg(long, value_enum, default_value = "x86_64")]
     arch: Architecture,
-    /// Use the image settings of this cluster file, and include the images of its manifests
+    /// Use the image settings of this cluster file, and include the images of its add-ons
     #[arg(short = 'f', long, value_name = "FILE")]
     cluster_file: Option<PathBuf>,
     #[command(flatten)]
@@ -61,6 +61,9 @@ pub struct Args {
     /// Include this image; can be repeated
     #[arg(long, value_name = "IMAGE", value_parser = Reference::parse)]
     image: Vec<Reference>,
+    /// Include the images that this file lists, one per line; can be repeated
+    #[arg(long, value_name = "FILE")]
+    image_list: Vec<PathBuf>,
     /// Keep downloads in this directory [default: ~/.cache/muster/bundle]
     #[arg(long, value_name = "DIR")]
     cache_dir: Option<PathBuf>,
@@ -179,10 +182,20 @@ pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console)
     }
     let kubeadm = cache.download(&own_kubeadm, console)?;
     let listed = images::list(&kubeadm, &args.kubernetes, &cluster)?;
-    let (everywhere, control_plane) = images::split(listed, added, &args.kubernetes, cluster.has_external_etcd());
-    let (proxy, others): (BTreeSet<_>, _) = everywhere.into_iter().partition(|it| it.component() == "kube-proxy");
-    let archives =
-        [(artifact::IMAGES, others), (artifact::PROXY_IMAGE, proxy), (artifact::CONTROL_PLANE_IMAGES, control_plane)];
+    let proxy: BTreeSet<_> = listed.iter().filter(|it| it.component() == "kube-proxy").cloned().collect();
+    let (mut everywhere, control_plane) =
+        images::split(listed, added.clone(), &args.kubernetes, cluster.has_external_etcd());
+    let images: Vec<String> = everywhere.iter().map(Reference::to_string).collect();
+    if images.len() > artifact::IMAGES_MAX {
+        return Err(Failure::new(Exit::Invalid, format!("a bundle holds at most {} images", artifact::IMAGES_MAX)));
+    }
+    // Nodes import only this archive when the bundle changes, so it has all that an add-on may need.
+    everywhere.retain(|it| added.contains(it) || !proxy.contains(it));
+    let archives = [
+        (artifact::IMAGES, everywhere),
+        (artifact::PROXY_IMAGE, proxy),
+        (artifact::CONTROL_PLANE_IMAGES, control_plane),
+    ];
     for (name, references) in archives {
         let pull = |reference| oci::pull(reference, args, &cache, console);
         let pulled = references.iter().map(pull).collect::<Result<Vec<_>, _>>()?;
@@ -196,6 +209,7 @@ pub(crate) fn run(args: &Args, environment: &Environment, console: &mut Console)
         name: args.kubernetes.to_string(),
         architecture: args.arch.to_string(),
         files: entries.iter().map(|entry| entry.file.clone()).collect(),
+        images,
     };
     let spinner = console.spinner("Writing the bundle");
     let written = new_file::create_temp(&path).and_then(|file| write(file, &path, &index, &entries));

@@ -1,12 +1,12 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
 use muster_cluster::{ClusterSpec, configuration::files::STORED_SOURCE, release::VersionNumbers};
-use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, ManifestFile, RolloutPlan};
+use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, FileContent, RolloutPlan};
 use serde::Serialize;
 
 use super::gitops::Input;
 use super::node_tokens::{Enrolment, NodeTokens};
-use super::{add_machines_hint, manifests, print_new_cluster};
+use super::{add_machines_hint, addons::Addons, print_new_cluster};
 use crate::args::{ApplyArgs, DiffArgs, Format};
 use crate::client::{Session, request_id};
 use crate::console::{Console, Document, plain};
@@ -33,7 +33,7 @@ struct Printed {
 }
 
 pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
-    let (spec, mut request) = read_request(args, console)?;
+    let (spec, addons, mut request) = read_request(args, console)?;
     let running = find_cluster(&spec.name, session).await?.filter(|cluster| cluster.initialised);
     let to = &spec.kubernetes.version;
     if let Some(from) = running.as_ref().and_then(|cluster| version_before(cluster, to)) {
@@ -63,8 +63,8 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
     if console.is_human_readable() || console.format == Format::Name {
         show_outcome(&response, args.dry_run, &printed, console)?;
     }
-    if let Some(cluster) = &response.cluster {
-        manifests::warn_on_pod_subnet_mismatch(cluster, request.manifests.as_ref(), console);
+    if let Some((cluster, addons)) = response.cluster.as_ref().zip(addons).filter(|_| response.outcome != "unchanged") {
+        addons.warn(cluster, console);
     }
     let enrolments = tokens.show(&response.live_tokens, console)?;
     print_document(&response, &enrolments, console)?;
@@ -79,17 +79,17 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
 
 /// Runs `muster cluster diff`.
 pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
-    let Input { spec, manifests, mut files, .. } = Input::read(&args.file, &args.dirs, true, console)?;
+    let Input { spec, addons, mut files, .. } = Input::read(&args.file, &args.dirs, true, console)?;
     // The server needs content for a file that it has not stored yet.
     let stored = find_cluster(&spec.name, session).await?.map(|cluster| show::spec(&cluster).files).unwrap_or_default();
     for new in spec.files.iter().filter(|file| stored.iter().all(|it| it.path != file.path)) {
         if files.iter().all(|it| it.name != new.path) && new.source != STORED_SOURCE {
-            files.push(ManifestFile { name: new.path.clone(), content: String::new() });
+            files.push(FileContent { name: new.path.clone(), content: String::new() });
         }
     }
-    let spec = Some((&spec).into());
+    let (spec, addons) = (Some((&spec).into()), addons.map(|addons| addons.sources));
     let request =
-        ApplyClusterRequest { request_id: request_id(), spec, dry_run: true, manifests, files, ..Default::default() };
+        ApplyClusterRequest { request_id: request_id(), spec, dry_run: true, addons, files, ..Default::default() };
     let response = send(&request, session, console).await?.map_err(|loss| Failure::new(Exit::Conflict, loss))?;
     let differs = response.outcome != "unchanged";
     if console.is_human_readable() && differs {
@@ -101,10 +101,13 @@ pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Conso
     Ok(if differs { Exit::Failed } else { Exit::Done })
 }
 
-/// Reads the cluster file and the files that it refers to. Returns the cluster spec and the apply
+/// Reads the cluster file and the files that it refers to. Returns the spec, the add-ons and the apply
 /// request. The caller still has to add enrolment tokens and Kubernetes releases to the request.
-fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec, ApplyClusterRequest), Failure> {
-    let Input { spec, manifests, files, .. } = Input::read(&args.file, &args.dirs, false, console)?;
+fn read_request(
+    args: &ApplyArgs,
+    console: &mut Console,
+) -> Result<(ClusterSpec, Option<Addons>, ApplyClusterRequest), Failure> {
+    let Input { spec, addons, files, .. } = Input::read(&args.file, &args.dirs, false, console)?;
     let request = ApplyClusterRequest {
         request_id: request_id(),
         spec: Some((&spec).into()),
@@ -113,13 +116,13 @@ fn read_request(args: &ApplyArgs, console: &mut Console) -> Result<(ClusterSpec,
         replace_tokens: args.new_tokens,
         force: args.yes,
         already_applied: args.already_applied,
-        manifests,
+        addons: addons.as_ref().map(|addons| addons.sources.clone()),
         files,
         options: Some(args.rollout.options()),
         resource_version: args.resource_version.clone().unwrap_or_default(),
         ..ApplyClusterRequest::default()
     };
-    Ok((spec, request))
+    Ok((spec, addons, request))
 }
 
 async fn find_cluster(name: &str, session: &Session) -> Result<Option<Cluster>, Failure> {

@@ -38,11 +38,11 @@ pub enum ClusterCommand {
     /// Show what `apply` would change; exit with 0 for nothing, 1 for changes, and more for an error
     ///
     /// Every role may run it. Only for an administrator does it compare the content of files and
-    /// manifests, and inspect the cluster.
+    /// add-ons, and inspect the cluster.
     Diff(DiffArgs),
     /// Print a cluster's file, which `apply` accepts unchanged
     ///
-    /// The content of files and manifests stays sealed on the servers, and `apply` keeps it.
+    /// The content of files and add-ons stays sealed on the servers, and `apply` keeps it.
     Export {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
@@ -232,7 +232,7 @@ pub struct CreateArgs {
     /// DNS domain of the cluster, e.g. cluster.local
     #[arg(long, value_name = "DOMAIN")]
     pub dns_domain: Option<String>,
-    /// Manifest to apply once the first control-plane node is up, e.g. a CNI plugin; repeatable
+    /// Manifest to apply as an add-on that is named after the file, e.g. a CNI plugin; repeatable
     #[arg(long, value_name = "FILE")]
     pub manifest: Vec<PathBuf>,
 }

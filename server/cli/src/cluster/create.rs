@@ -10,7 +10,8 @@ use muster_cluster::{
 use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
 use muster_proto::admin::v1::CreateClusterRequest;
 
-use super::{add_machines_hint, manifests, print_new_cluster, with_name_conflict_hint};
+use super::addons::{self, Addons};
+use super::{add_machines_hint, print_new_cluster, with_name_conflict_hint};
 use crate::args::CreateArgs;
 use crate::client::{Session, request_id};
 use crate::console::Console;
@@ -56,7 +57,7 @@ pub(crate) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
         dns_domain,
         manifest,
     } = args;
-    let manifests = Some(manifests::read(Path::new(""), &manifest, console)?).filter(|read| !read.files.is_empty());
+    let addons = Addons::read(Path::new(""), &addons::of_manifests(&manifest), &kubernetes, console)?;
     let kubernetes = Kubernetes {
         version: kubernetes,
         endpoint,
@@ -72,13 +73,17 @@ pub(crate) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
     });
     let spec =
         ClusterSpec { name: name.clone(), kubernetes, key_algorithm, pools: pools.collect(), ..ClusterSpec::default() };
-    let request = CreateClusterRequest { request_id: request_id(), spec: Some((&spec).into()), manifests };
+    let request = CreateClusterRequest {
+        request_id: request_id(),
+        spec: Some((&spec).into()),
+        addons: Some(addons.sources.clone()),
+    };
     let bar = console.spinner("generating the cluster's keys and certificates");
     let created = session.call(async |client| client.clusters().create_cluster(request.clone()).await).await;
     bar.finish_and_clear();
     let created = created.map_err(|failure| with_name_conflict_hint(failure, &name))?;
     print_new_cluster(&created, "created", console)?;
-    manifests::warn_on_pod_subnet_mismatch(&created, request.manifests.as_ref(), console);
+    addons.warn(&created, console);
     console.next(&add_machines_hint(&created, session).await);
     Ok(())
 }

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use muster_cluster::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_common::files::parent_dir;
-use muster_kubeadm::{cross_field_validation, manifests::Objects, subnets};
-use muster_proto::admin::v1::{ManifestFile, ManifestFiles};
+use muster_kubeadm::{cross_field_validation, subnets};
+use muster_proto::admin::v1::FileContent;
 
-use super::{file, managed_files, manifests};
+use super::addons::{self, Addons};
+use super::{file, managed_files};
 use crate::client::Session;
 use crate::command::pin::read_file;
 use crate::console::{Console, json_pretty, plain};
@@ -18,7 +19,7 @@ use crate::show;
 /// The directories from which a cluster file may name local files.
 #[derive(Debug, Clone, clap::Args)]
 pub struct SourceDirs {
-    /// Let the cluster file name files and manifests in this directory, besides its own; can be repeated
+    /// Let the cluster file name files and add-ons in this directory, besides its own; can be repeated
     #[arg(long, value_name = "DIR")]
     allow_dir: Vec<PathBuf>,
 }
@@ -34,10 +35,16 @@ impl SourceDirs {
         let allowed = self.allow_dir.iter().map(PathBuf::as_path).chain([directory]);
         let allowed: Vec<PathBuf> = allowed.map(resolve).collect::<Result<_, _>>()?;
         // Reading reports a file that does not exist.
-        let is_outside = |source: &&String| {
-            directory.join(source).canonicalize().is_ok_and(|real| !allowed.iter().any(|root| real.starts_with(root)))
+        let is_allowed = |path: &PathBuf| {
+            path.canonicalize().ok().is_none_or(|real| allowed.iter().any(|root| real.starts_with(root)))
         };
-        let mut sources = spec.files.iter().map(|file| &file.source).chain(spec.manifests.iter().flatten());
+        // A chart's directory may hold links.
+        let is_outside = |source: &&String| {
+            let path = directory.join(source);
+            !is_allowed(&path) || !addons::files_below(&path).unwrap_or_default().iter().all(is_allowed)
+        };
+        let of_addons = spec.addons.iter().flatten().flat_map(|addon| addon.paths());
+        let mut sources = spec.files.iter().map(|file| &file.source).chain(of_addons);
         let Some(source) = sources.find(is_outside) else { return Ok(()) };
         let message = plain(&format!("the cluster file names {source}, which is outside its directory"));
         Err(Failure::new(Exit::Invalid, message)
@@ -51,8 +58,8 @@ pub(crate) struct Input {
     /// The file's name in messages.
     name: String,
     pub(crate) spec: ClusterSpec,
-    pub(crate) manifests: Option<ManifestFiles>,
-    pub(super) files: Vec<ManifestFile>,
+    pub(crate) addons: Option<Addons>,
+    pub(super) files: Vec<FileContent>,
 }
 
 impl Input {
@@ -68,29 +75,31 @@ impl Input {
         let name = if path.as_os_str() == "-" { "standard input".to_owned() } else { path.display().to_string() };
         let (spec, directory) = (file::read(&text, &name)?, parent_dir(path));
         dirs.check(&spec, directory)?;
-        let manifests = spec.manifests.as_ref().map(|paths| manifests::read(directory, paths, console)).transpose()?;
+        let addons = spec
+            .addons
+            .as_ref()
+            .map(|all| Addons::read(directory, all, &spec.kubernetes.version, console))
+            .transpose()?;
         for (one, other) in spec.duplicate_entries() {
             let (one, other) = (&one.name, &other.name);
             console.warn(&format!("warning: the `match` selectors of {one} and {other} select the same machine"));
         }
         let files = managed_files::read(directory, &spec.files, skips_missing, console)?;
-        Ok(Self { text, name, spec, manifests, files })
+        Ok(Self { text, name, spec, addons, files })
     }
 }
 
 /// Runs the checks of a new cluster that need no server.
 pub(crate) fn validate(path: &Path, dirs: &SourceDirs, console: &mut Console) -> Result<Exit, Failure> {
-    let Input { text, name, mut spec, manifests, .. } = Input::read(path, dirs, true, console)?;
+    let Input { text, name, mut spec, addons, .. } = Input::read(path, dirs, true, console)?;
     if spec.pools.is_empty() {
         spec.pools = Pool::one_per_role();
     }
     spec.complete();
     subnets::apply_default_pod_subnet(&mut spec);
     file::reject(&cross_field_validation::refusals(&spec, None), &text, &name)?;
-    let manifests = manifests.iter().flat_map(|all| &all.files).map(|it| (it.name.as_str(), it.content.as_str()));
-    Objects::read(manifests)
-        .map_err(|problem| Failure::new(Exit::Invalid, plain(&format!("spec.manifests: {problem}"))))?;
-    let warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(&spec));
+    let mut warnings = cross_field_validation::format_faults(&cross_field_validation::warnings(&spec));
+    warnings.extend(addons.unwrap_or_default().warnings(&spec)?);
     if console.is_human_readable() {
         warnings.iter().for_each(|warning| console.warn(&format!("warning: {}", plain(warning))));
     }
@@ -112,9 +121,9 @@ pub(super) async fn export(name: Option<&str>, session: &Session, console: &mut 
     }
     spec.files.iter_mut().for_each(|file| STORED_SOURCE.clone_into(&mut file.source));
     let mut text = format!("# resourceVersion: {}\n", plain(&cluster.resource_version));
-    if let Some(manifests) = &cluster.manifests {
-        text +=
-            &format!("# Without spec.manifests, the sealed ones are kept: {}\n", plain(&manifests.files.join(", ")));
+    if !cluster.addons.is_empty() {
+        let names: Vec<&str> = cluster.addons.iter().map(|addon| addon.name.as_str()).collect();
+        text += &format!("# Without spec.addons, the sealed ones are kept: {}\n", plain(&names.join(", ")));
     }
     console.data(&(text + &file::write(&spec)?))
 }

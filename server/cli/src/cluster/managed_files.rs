@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use muster_cluster::configuration::files::{FILES_BYTES_MAX, ManagedFile, STORED_SOURCE};
-use muster_proto::admin::v1::ManifestFile;
+use muster_proto::admin::v1::FileContent;
 
 use crate::command::pin::read_file;
 use crate::console::{Console, plain};
@@ -17,7 +17,7 @@ pub(super) fn read(
     files: &[ManagedFile],
     skips_missing: bool,
     console: &mut Console,
-) -> Result<Vec<ManifestFile>, Failure> {
+) -> Result<Vec<FileContent>, Failure> {
     let (mut contents, mut bytes) = (Vec::new(), 0);
     for (at, file) in files.iter().enumerate() {
         let invalid = |why: &str| Failure::new(Exit::Invalid, plain(&format!("spec.files[{at}].source: {why}")));
@@ -38,7 +38,7 @@ pub(super) fn read(
         }
         let content = String::from_utf8(content)
             .map_err(|_| invalid(&format!("{} is not UTF-8 text; convert it to UTF-8", file.source)))?;
-        contents.push(ManifestFile { name: file.path.clone(), content });
+        contents.push(FileContent { name: file.path.clone(), content });
     }
     Ok(contents)
 }

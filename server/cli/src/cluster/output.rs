@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use muster_cluster::ClusterSpec;
-use muster_proto::admin::v1::{Cluster, manifests_status::State as ManifestsState};
+use muster_proto::admin::v1::{AddonStatus, Cluster};
 
 use crate::console::{Table, age, format_timestamp, plain};
 use crate::show::{Columns, Fields, cluster_name, endpoint, etcd_problem, etcd_table};
@@ -99,17 +99,13 @@ pub(crate) fn kubeconfig_command(cluster: &Cluster) -> Option<String> {
     cluster.issues_certificates.then(|| format!("muster kubeconfig {}", plain(&cluster_name(cluster))))
 }
 
-/// Formats the manifest status as `calico.yaml (38 objects): applied …`, or returns an empty string
-/// if there are no manifests.
-fn manifests(cluster: &Cluster) -> String {
-    let Some(manifests) = &cluster.manifests else { return String::new() };
-    let (since, why) = (format_timestamp(manifests.since.as_ref()), &manifests.message);
-    let outcome = match manifests.state() {
-        ManifestsState::Applied => format!("applied {since}"),
-        ManifestsState::Failed => format!("failed {since}, retrying: {why}"),
-        ManifestsState::Waiting | ManifestsState::Unspecified => format!("waiting: {why}"),
-    };
-    format!("{} ({} objects): {outcome}", manifests.files.join(", "), manifests.objects)
+/// Formats an add-on's status, such as `cni: Ready since … (revision 2 of calico.yaml, 38 objects)`.
+fn addon(addon: &AddonStatus) -> String {
+    let AddonStatus { name, mode, revision, objects, message, .. } = addon;
+    let (phase, since) = (addon.phase().as_str_name(), format_timestamp(addon.since.as_ref()));
+    let (sources, why) =
+        (addon.sources.join(", "), if message.is_empty() { String::new() } else { format!(": {message}") });
+    format!("{name}: {phase} since {since} ({mode}, revision {revision} of {sources}, {objects} objects){why}")
 }
 
 /// Describes whether the `cluster-info` ConfigMap is publicly readable, and notes if that differs
@@ -155,7 +151,6 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
         .add("Pod subnet", spec.kubernetes.pod_subnet.clone())
         .add("Service subnet", spec.kubernetes.service_subnet.clone())
         .add("DNS domain", spec.kubernetes.dns_domain.clone())
-        .add("Manifests", manifests(cluster))
         .add("etcd snapshot", show::snapshot_summary(cluster, now))
         .add("Key algorithm", word(spec.key_algorithm))
         .add("Admission", word(spec.admission))
@@ -167,6 +162,9 @@ pub(crate) fn cluster_fields(cluster: &Cluster, now: Timestamp) -> Fields {
             count(cluster.control_planes_ready, cluster.control_planes_desired, cluster.control_planes_disconnected),
         )
         .add("Workers", count(cluster.workers_ready, cluster.workers_desired, cluster.workers_disconnected));
+    for status in &cluster.addons {
+        fields.add("Add-on", addon(status));
+    }
     for pin in &cluster.ca_pins {
         fields.add("CA pin", pin.clone());
     }

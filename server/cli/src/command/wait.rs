@@ -123,6 +123,7 @@ fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Resu
         Some(condition) => Err(show::condition_summary(condition)),
         // The servers omit this condition when there is no drift.
         None if kind == <&str>::from(ClusterCondition::Drifted) && !all.is_empty() => Ok("no drift".to_owned()),
+        None if kind == <&str>::from(ClusterCondition::AddonsReady) && !all.is_empty() => Ok("no add-ons".to_owned()),
         None => Err(format!("condition {kind} is not reported yet")),
     }
 }
@@ -273,7 +274,8 @@ impl ClusterGoal<'_> {
             }
         }
         if self.includes_configuration() {
-            for kind in [ClusterCondition::ConfigurationApplied, ClusterCondition::Drifted] {
+            let addons = (!cluster.addons.is_empty()).then_some(ClusterCondition::AddonsReady);
+            for kind in [ClusterCondition::ConfigurationApplied, ClusterCondition::Drifted].into_iter().chain(addons) {
                 check(&cluster.conditions, kind.into()).map_err(|summary| {
                     let condition = show::find_condition(&cluster.conditions, kind).filter(|it| !it.message.is_empty());
                     let message = condition.map(|it| format!(": {}", plain(&it.message))).unwrap_or_default();
@@ -284,7 +286,7 @@ impl ClusterGoal<'_> {
         Ok(counts)
     }
 
-    /// Checks whether this goal also requires the cluster's configuration to match its cluster
+    /// Checks whether this goal also requires the cluster's configuration and add-ons to match its cluster
     /// file. That is the case only for `--for ready`, which specifies no node counts.
     fn includes_configuration(self) -> bool {
         matches!(self, Self::Ready { control_planes: None, workers: None })

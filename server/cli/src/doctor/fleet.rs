@@ -79,12 +79,12 @@ impl Fleet {
         diagnosis.record_checked("quorum", quorum(status));
         diagnosis.record_checked("the fleet's time", self.clock(status));
         diagnosis.record_checked("versions", self.versions(status));
-        diagnosis.record_checked("certificates", self.cas(status));
+        diagnosis.record_checked("certificates", []);
         if self.has("clusters") {
             diagnosis.record_checked("clusters", self.clusters());
         }
         if self.has("machines") {
-            diagnosis.record_checked("machines", full_queue(status));
+            diagnosis.record_checked("machines", []);
         }
         if self.has("clusters") && self.has("events") {
             self.backup(diagnosis);
@@ -116,9 +116,11 @@ impl Fleet {
     fn finding(&self, problem: &Problem) -> Finding {
         let about = match problem.kind() {
             _ if !problem.nodes.is_empty() => "machines",
+            Kind::ApprovalQueueFull => "machines",
             Kind::NoQuorum | Kind::NoLeader => "quorum",
+            Kind::CertificatesExpiring | Kind::CredentialsExpiring => "certificates",
             _ if problem.condition() == <&str>::from(ClusterCondition::CertificatesValid) => "certificates",
-            Kind::ClusterUnhealthy | Kind::ManifestsFailed | Kind::SnapshotOld | Kind::StalePki => "clusters",
+            Kind::ClusterUnhealthy | Kind::AddonNotReady | Kind::SnapshotOld | Kind::StalePki => "clusters",
             Kind::MaintenanceStopped | Kind::MaintenanceWaiting | Kind::SafetyPause => "clusters",
             Kind::ConfigurationMismatch => "clusters",
             Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => "backups",
@@ -132,9 +134,10 @@ impl Fleet {
             Some(connection) => format!("{}. From here: {connection}", problem.reason),
             None => problem.reason.clone(),
         };
+        let why = problem.effects.iter().cloned().chain([why]).collect::<Vec<_>>().join("; ");
         let severity =
             if problem.severity() == verdict::Severity::Broken { Severity::Problem } else { Severity::Warning };
-        Finding { severity, about, what: problem.what.clone(), why, fix: problem.next.clone() }
+        Finding { severity, about, what: problem.what.clone(), why, fix: problem.fix_line() }
     }
 
     /// Checks whether the resource list named `list` (`clusters`, `machines` or `events`) was
@@ -349,12 +352,4 @@ pub(crate) fn describe_probe_failure(probed: &ServerProbe, failure: &Failure) ->
 fn quorum(status: &Status) -> Option<Finding> {
     let (what, fix) = Voters::from_servers(&status.servers).advice().filter(|_| !status.stale)?;
     Some(Finding::warning("quorum", what, LOST_VOTER_IMPACT, fix))
-}
-
-fn full_queue(status: &Status) -> Option<Finding> {
-    let first = status.full_networks.first()?;
-    let what = format!("the approval queue is full for machines from {}", truncated_list(&status.full_networks));
-    let prefix = if first.contains(':') { "/64" } else { "" };
-    let fix = format!("approve those that are yours, or: muster node remove --waiting --from {first}{prefix}");
-    Some(Finding::warning("machines", what, "further machines are rejected until some are approved or removed", fix))
 }

@@ -120,7 +120,7 @@ fn unreachable_server_is_reported_with_fix() {
         "servers",
         Problem,
         &format!("{name} does not answer"),
-        "systemctl start muster; journalctl -u muster -n 50 shows why it exited; if it runs, open port 9446 \
+        "systemctl start muster; to see why it exited: journalctl -u muster -n 50; if it runs, open port 9446 \
          between the servers; if it is lost for good: muster server remove 2",
     );
     assert!(found(lost(Connection::Refused))[0].why.contains("From here: the host is up, but nothing listens"));

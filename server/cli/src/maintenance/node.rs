@@ -32,6 +32,12 @@ pub(crate) async fn run(
         MaintenanceCommand::Skip(which) => (Action::Skip, which, None, false),
     };
     let nodes = select_nodes(action, &which, session, cluster).await?;
+    for node in nodes.iter().filter(|_| matches!(action, Action::Reboot | Action::RestartKubelet)) {
+        let findings = node.preflight.iter().flat_map(|report| &report.findings);
+        for finding in findings.filter(|it| it.check != muster_cluster::maintenance::drain::REBOOT_REQUIRED) {
+            console.warn(&plain(&format!("warning: {}", finding.plan_warning(&node.name))));
+        }
+    }
     if action == Action::Reboot || which.nodes.is_empty() {
         confirm(action, &nodes, which.yes, session, console).await?;
     }

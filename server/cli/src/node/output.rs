@@ -92,7 +92,9 @@ pub(crate) fn node_name(node: &Node) -> String {
 /// Ready)`.
 pub(crate) fn shown_phase(node: &Node) -> String {
     if node.disconnected.is_some() {
-        return format!("Disconnected (was {})", node.phase().as_str_name());
+        // The Node of a machine that is off becomes NotReady.
+        let was_ready = node.health_problem() == muster_proto::admin::v1::node::HealthProblem::NotReady;
+        return format!("Disconnected (was {})", if was_ready { Phase::Ready } else { node.phase() }.as_str_name());
     }
     let result = matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady);
     let mark = if node.simulated && result { " (simulated)" } else { "" };

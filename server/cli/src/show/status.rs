@@ -24,11 +24,21 @@ pub(crate) fn status_exit(status: &Status, verdict: &Verdict) -> Exit {
     }
 }
 
-/// Formats the health summary, followed by each problem with its reason and fix.
+/// Formats the health summary, followed by each problem with its reason, effects and fix.
 pub(crate) fn verdict_text(verdict: &Verdict) -> String {
     let mut lines = vec![verdict.sentence.clone()];
     for problem in verdict.problems.iter().take(PROBLEMS_SHOWN) {
-        lines.push(format!("\n* {}\n  why:  {}\n  fix:  {}", problem.heading(), problem.reason, problem.next));
+        lines.push(format!("\n* {}\n  why:     {}", problem.heading(), problem.reason));
+        let fix = problem.fix.iter().flat_map(|step| {
+            let colon = if step.commands.is_empty() { "" } else { ":" };
+            let text = (!step.text.is_empty()).then(|| format!("{}{colon}", step.text));
+            let indent = if text.is_some() { "  " } else { "" };
+            text.into_iter().chain(step.commands.iter().map(move |command| format!("{indent}{command}")))
+        });
+        for (label, texts) in [("effects:", problem.effects.clone()), ("fix:", fix.collect())] {
+            let labels = [label].into_iter().chain(std::iter::repeat(""));
+            lines.extend(labels.zip(texts).map(|(label, text)| format!("  {label:8} {text}")));
+        }
     }
     if verdict.problems.len() > PROBLEMS_SHOWN {
         lines.push(format!("\n* and {} more: muster doctor", verdict.problems.len() - PROBLEMS_SHOWN));

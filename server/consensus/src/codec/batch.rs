@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn proposer_does_not_apply_a_field_that_the_encoding_omits() {
-        let [own, other] = applied(mk_update(|spec| spec.manifests = Some(Vec::new()))).unwrap();
+        let [own, other] = applied(mk_update(|spec| spec.addons = Some(Vec::new()))).unwrap();
         assert_eq!(own, other);
     }
 

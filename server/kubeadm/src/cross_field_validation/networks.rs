@@ -78,25 +78,6 @@ pub fn unusable_address(spec: &ClusterSpec, address: IpAddr) -> Option<String> {
     matches!(severity, Severity::ErrorBeforeInit).then_some(problem)
 }
 
-/// Strings used to locate the Pod subnet in a Flannel, Calico or Cilium manifest. The subnet
-/// follows the string on the same line or the next one.
-const POD_SUBNET_MARKERS: [&str; 3] = ["\"Network\":", "CALICO_IPV4POOL_CIDR", "cluster-pool-ipv4-cidr:"];
-
-/// Returns a warning if a network plugin's manifest uses a different IPv4 Pod subnet than the
-/// cluster.
-#[must_use]
-pub fn pod_subnet_mismatch(spec: &ClusterSpec, manifest: &str) -> Option<String> {
-    let pods = subnets::pod_subnets(spec).into_iter().find(|subnet| !is_ipv6(subnet))?;
-    let lines: Vec<&str> = manifest.lines().filter(|line| !line.trim_start().starts_with('#')).collect();
-    let marked = lines.windows(2).filter(|pair| POD_SUBNET_MARKERS.iter().any(|mark| pair[0].contains(mark)));
-    let words = marked.flatten().flat_map(|line| line.split([' ', '"', '\'', ',']));
-    let mut named = words.filter_map(|word| word.parse::<IpNet>().ok()).filter(|subnet| !is_ipv6(subnet));
-    let other = named.find(|subnet| subnet.trunc() != pods)?;
-    Some(format!(
-        "the manifest uses {other} for Pods, but the cluster's Pod subnet is {pods}: use the same subnet in both"
-    ))
-}
-
 /// Checks that no Pod or Service can get the virtual IP, and that the API servers listen on it.
 fn check_virtual_ip(spec: &ClusterSpec, networks: &Networks, found: &mut Findings) {
     let Some(address) = spec.virtual_ip() else { return };

@@ -260,20 +260,6 @@ fn ip_family_mismatch_error_names_the_control_plane_address_and_the_service_subn
 }
 
 #[test]
-fn warning_is_given_if_the_network_plugin_and_the_cluster_use_different_pod_subnets() {
-    let flannel = "net-conf.json: |\n  {\n    \"Network\": \"10.244.0.0/16\",\n  }\n";
-    let calico = "- name: CALICO_IPV4POOL_CIDR\n  value: \"192.168.0.0/16\"\n";
-    let expected = |pods, manifest: &str| pod_subnet_mismatch(&spec(&networks(pods, "")), manifest).unwrap_or_default();
-    assert_eq!(
-        [expected(V4, flannel), expected("", calico), expected(V4, &calico.replace("- ", "# - "))],
-        ["", "", ""]
-    );
-    assert!(
-        expected("10.32.0.0/16", flannel).contains("10.244.0.0/16") && expected(V4, calico).contains("192.168.0.0/16")
-    );
-}
-
-#[test]
 fn maximum_node_count_is_derived_from_the_node_cidr_flags() {
     let expected = |own| subnets::node_cidr_shortage(&spec(&manager(V4, "", own)), 100).unwrap_or_default();
     assert!(expected("node-cidr-mask-size: 22").contains("for 64 nodes"));

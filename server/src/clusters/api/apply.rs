@@ -18,11 +18,11 @@ use muster_state::{
 
 use crate::clusters::{
     create::{self, PkiSource},
-    manifests::ValidatedManifests,
     spec,
 };
 use crate::store::ProposeError;
 use crate::{
+    addons::{self, api::Plan as AddonPlan, wire::Submitted},
     context::{OperationError, Server},
     maintenance::{cluster_version, encryption::Contents, generations},
 };
@@ -68,7 +68,7 @@ pub(crate) struct ApplyClusterParams {
     pub(crate) is_preview: bool,
     /// The [`resource_version`] that the cluster must have. Empty accepts any.
     pub(crate) resource_version: String,
-    /// Whether to apply the spec even if doing so would restart components, evict Pods or
+    /// Whether to apply the spec even if doing so would restart components, evict Pods, delete objects or
     /// invalidate usable enrolment tokens.
     pub(crate) force: bool,
     /// Whether the user has already made the changes to the running cluster by hand. If so, Muster
@@ -76,6 +76,8 @@ pub(crate) struct ApplyClusterParams {
     pub(crate) already_applied: bool,
     /// The content of the spec's managed files, by path on the nodes.
     pub(crate) files: Contents,
+    /// The add-ons that replace the stored ones. `None` keeps those.
+    pub(crate) addons: Option<Vec<Submitted>>,
     /// The Kubernetes releases to upgrade through, ending with the spec's version, if that version
     /// is newer than the cluster's.
     pub(crate) releases: Vec<Release>,
@@ -105,16 +107,29 @@ pub(crate) async fn run(
     spec::check(spec)?;
     let Some(cluster) = known else { return Box::pin(create(server, request, params)).await };
     spec::check_cross_field(spec, cluster.initialised.then_some(&cluster.spec))?;
-    let mut applied = Box::pin(update(server, request, &cluster, params)).await?;
+    let mut addons = match params.addons.take() {
+        None => AddonPlan::default(),
+        Some(addons) if params.is_preview => AddonPlan::preview(&cluster, &addons),
+        Some(addons) => Box::pin(AddonPlan::new(server, &cluster, &params.spec, addons)).await?,
+    };
+    let dry_run = params.dry_run;
+    let mut applied = Box::pin(update(server, request.clone(), &cluster, params, &addons.deletions)).await?;
+    if !addons.changes.is_empty() {
+        applied.outcome = Outcome::Configured;
+    }
+    applied.changes.extend_from_slice(&addons.changes);
+    applied.notes.append(&mut addons.notes);
+    if !dry_run {
+        Box::pin(addons.store(server, &request, &cluster.id, cluster.addons_revision)).await?;
+    }
     applied.notes.extend(lags);
     Ok(applied)
 }
 
-/// Returns a value that changes with the cluster's spec, files and manifests.
+/// Returns a value that changes with the cluster's spec, files and add-ons.
 pub(crate) fn resource_version(cluster: &Cluster) -> String {
-    let manifests = cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision);
     // A cluster that is created again under the same name counts from 1 again.
-    format!("{}.{}.{manifests}", cluster.id, cluster.revision)
+    format!("{}.{}.{}", cluster.id, cluster.revision, cluster.addons_revision)
 }
 
 fn check_resource_version(
@@ -123,7 +138,7 @@ fn check_resource_version(
     cluster: Option<&Cluster>,
     expected: &str,
 ) -> Result<(), OperationError> {
-    let ids = [request.id.clone(), format!("{}/manifests", request.id)];
+    let ids = [request.id.clone(), addons::api::request_id(request, 0)];
     // The first attempt of a retried request has changed the version itself.
     let is_retry = |state: &State| ids.into_iter().any(|id| state.has_applied(&Request { id, ..request.clone() }));
     match cluster {
@@ -154,7 +169,7 @@ fn next_generations(
     let empty: Contents = new.map(|file| (file.path.clone(), Default::default())).collect();
     let mut next = generations::next(&keys.sealer, (cluster, &observed), spec, empty, true)?;
     let note =
-        "without the role admin, the content of files and manifests is not compared, and the cluster is not inspected";
+        "without the role admin, the content of files and add-ons is not compared, and the cluster is not inspected";
     next.notes.push(note.to_owned());
     Ok(next)
 }
@@ -164,6 +179,7 @@ async fn update(
     request: Request,
     cluster: &Cluster,
     params: ApplyClusterParams,
+    deletions: &[String],
 ) -> Result<Applied, OperationError> {
     let ApplyClusterParams {
         mut spec,
@@ -208,7 +224,7 @@ async fn update(
     let now_ms = server.store.now_ms();
     let lost = server.store.read(|state| impact::disruptions(state, cluster, &command.spec, now_ms));
     let restarts = starts.filter(|plan| plan.disruptive).map(|_| "the change restarts cluster components".to_owned());
-    let disruptions: Vec<String> = lost.iter().cloned().chain(restarts).collect();
+    let disruptions: Vec<String> = lost.iter().chain(deletions).cloned().chain(restarts).collect();
     if !(dry_run || force || disruptions.is_empty()) {
         return Err(ProposeError::Refused(Refusal::NeedsForce(disruptions.join("; ").into())).into());
     }
@@ -222,32 +238,6 @@ async fn update(
         server.store.propose_for(request, *command).await?;
     }
     Ok(Applied { cluster: Some(cluster.id.clone()), outcome, changes, notes, plan })
-}
-
-/// Stores the manifests, except in a dry run, and adds a summary of the change to `applied`. Call
-/// this after applying the cluster spec.
-pub(super) async fn manifests(
-    server: &Server,
-    request: Request,
-    manifests: ValidatedManifests,
-    applied: &mut Applied,
-    dry_run: bool,
-) -> Result<(), OperationError> {
-    let Some(id) = &applied.cluster else { return Ok(()) };
-    let is_empty = manifests.is_empty();
-    let change = if dry_run {
-        let cluster = server.cluster(id)?;
-        manifests.change(server, &cluster)?
-    } else {
-        manifests.store(server, request, id).await?
-    };
-    if let Some(change) = change.filter(|_| applied.outcome != Outcome::Created) {
-        applied.outcome = Outcome::Configured;
-        applied.changes.push(format!("{change} ({})", muster_kubeadm::rollout::Effect::Immediate));
-        let note = "objects from the removed manifests stay in the cluster; `kubectl delete -f FILE` removes them";
-        applied.notes.extend(is_empty.then(|| note.to_owned()));
-    }
-    Ok(())
 }
 
 /// Returns the warnings about the spec's values, formatted as notes.
@@ -319,7 +309,8 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
 }
 
 async fn create(server: &Server, request: Request, params: ApplyClusterParams) -> Result<Applied, OperationError> {
-    let ApplyClusterParams { mut spec, tokens, dry_run, files, .. } = params;
+    let ApplyClusterParams { mut spec, tokens, dry_run, files, addons, .. } = params;
+    let addons = addons.unwrap_or_default();
     generations::check_new(&spec, &files)?;
     let mut notes =
         Vec::from_iter(server.store.read(|state| duplicate_endpoint_note(state, &spec.kubernetes.endpoint)));
@@ -329,11 +320,12 @@ async fn create(server: &Server, request: Request, params: ApplyClusterParams) -
     if dry_run {
         subnets::apply_default_pod_subnet(&mut spec);
         spec::check_cross_field(&spec, None)?;
+        addons::api::check(&spec, &addons)?;
         // Only for a dry run: a created cluster reports these warnings in its status.
         notes.extend(warnings(server, &spec, None));
         return Ok(Applied { cluster: None, outcome: Outcome::Created, changes, notes, plan: None });
     }
-    let id = create::run(server, request.clone(), spec, tokens, PkiSource::Generated).await?;
+    let id = Box::pin(create_with_addons(server, &request, (spec, tokens), addons)).await?;
     // The files are sealed with the cluster's ID. No machine can join until they are stored.
     let cluster = server.cluster(&id)?;
     let generations = next_generations(server, &cluster, &cluster.spec, Some(files))?.generations;
@@ -342,4 +334,21 @@ async fn create(server: &Server, request: Request, params: ApplyClusterParams) -
         server.store.propose_for(Request { id: format!("{}/files", request.id), ..request }, command).await?;
     }
     Ok(Applied { cluster: Some(id), outcome: Outcome::Created, changes, notes, plan: None })
+}
+
+/// Creates a cluster with a generated PKI, and stores its add-ons.
+pub(super) async fn create_with_addons(
+    server: &Server,
+    request: &Request,
+    (spec, tokens): (ClusterSpec, NodeTokens),
+    addons: Vec<Submitted>,
+) -> Result<ClusterId, OperationError> {
+    if !addons.is_empty() {
+        let mut complete = Box::new(spec.clone());
+        subnets::apply_default_pod_subnet(&mut complete);
+        addons::api::check(&complete, &addons)?;
+    }
+    let id = Box::pin(create::run(server, request.clone(), spec, tokens, PkiSource::Generated)).await?;
+    Box::pin(AddonPlan::for_new_cluster(addons).store(server, request, &id, 0)).await?;
+    Ok(id)
 }

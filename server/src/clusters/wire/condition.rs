@@ -51,6 +51,7 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<Wire> {
             ClusterCondition::SnapshotRecent => snapshot(state, cluster, now_ms),
             ClusterCondition::ConfigurationApplied => state.configuration_condition(cluster),
             ClusterCondition::VirtualIpReady => state.virtual_ip_condition(cluster)?,
+            ClusterCondition::AddonsReady => state.addons_condition(cluster)?,
             ClusterCondition::Drifted => state.drift_condition(cluster)?,
             ClusterCondition::EtcdDataIntact => state.etcd_data_condition(cluster)?,
             observed => cluster.condition(*observed),
@@ -214,7 +215,12 @@ mod tests {
     fn cluster_conditions_are_unknown_until_they_are_first_observed() {
         assert_eq!(rendered(&testing::mk_state(), NOW_MS), []);
         let all = rendered(&mk_state(), NOW_MS + 5_000);
-        let omitted = [ClusterCondition::Drifted, ClusterCondition::VirtualIpReady, ClusterCondition::EtcdDataIntact];
+        let omitted = [
+            ClusterCondition::AddonsReady,
+            ClusterCondition::Drifted,
+            ClusterCondition::VirtualIpReady,
+            ClusterCondition::EtcdDataIntact,
+        ];
         let kinds = ClusterCondition::VARIANTS.iter().filter(|kind| !omitted.contains(kind));
         assert!(all.iter().map(|it| it.r#type.as_str()).eq(kinds.map(<&str>::from)));
         for condition in all.iter().filter(|it| it.r#type != "SnapshotRecent") {

@@ -79,7 +79,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
             SecretName::Credentials(_) => b"the kubeconfig",
             SecretName::BootstrapToken(..) => b"the token",
             SecretName::FleetKey(_)
-            | SecretName::Manifests(_)
+            | SecretName::Addon(..)
             | SecretName::ManagedFiles(..)
             | SecretName::SnapshotFiles(..)
             | SecretName::SnapshotKey(..) => &plain,

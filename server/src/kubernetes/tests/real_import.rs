@@ -8,7 +8,7 @@ use muster_secrets::pki::kubeconfig::{Kubeconfig, KubeconfigCredentials};
 use muster_state::testing::CLUSTER;
 use muster_state::{
     ClusterId, Request,
-    record::{BootstrapTokenState, LinkCondition, ManifestsOutcome},
+    record::{BootstrapTokenState, LinkCondition},
 };
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ use super::{
     real::{Lab, lab_at},
 };
 use crate::{
-    clusters::{manifests, set_credentials},
+    clusters::set_credentials,
     kubernetes::{bind_users, survey},
 };
 use muster_kubeadm::controller_rbac;
@@ -49,49 +49,9 @@ fn limited(lab: &Lab) -> String {
     lab.kubectl(None, &args, &Value::Null).unwrap()["status"]["token"].as_str().unwrap().to_owned()
 }
 
-/// Manifests in which a custom resource precedes its CRD and its Namespace.
-const MANIFESTS: &str = "
-{ apiVersion: example.com/v1, kind: Pool, metadata: { name: pods, namespace: plugin } }
----
-{ apiVersion: v1, kind: Secret, metadata: { name: plugin }, stringData: { key: hunter2 } }
----
-{ apiVersion: v1, kind: Namespace, metadata: { name: plugin } }
----
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: { name: pools.example.com }
-spec:
-  group: example.com
-  scope: Namespaced
-  names: { kind: Pool, plural: pools }
-  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]
-";
-
-/// Stores manifests, waits until the link has tried to apply them, and returns the outcome.
-async fn outcome_of(world: &World, id: &str, text: &str) -> ManifestsOutcome {
-    let checked = manifests::check(vec![("cni.yaml".into(), text.to_owned().into())]).await.unwrap();
-    let request = Request {
-        caller: "ann".into(),
-        id: id.into(),
-        digest: muster_state::Digest([1; 32]),
-        scope: muster_state::record::UserScope::Fleet,
-    };
-    checked.store(&world.server, request, &CLUSTER.into()).await.unwrap();
-    let outcome =
-        || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].manifests().unwrap().outcome.clone());
-    until("the manifests", async || if outcome() == ManifestsOutcome::Waiting { Err("they wait") } else { Ok(()) })
-        .await;
-    outcome()
-}
-
-/// Checks that the leader applies manifests and the role bindings for Muster users.
-async fn check_manifests_and_bindings(world: &World, lab: &Lab) {
+/// Checks that the leader applies the role bindings for Muster users.
+async fn check_bindings(world: &World, lab: &Lab) {
     let cluster = || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone());
-    let refused = outcome_of(world, "m1", &MANIFESTS.replace("stringData", "data")).await;
-    assert!(matches!(&refused, ManifestsOutcome::Failed(why) if why.starts_with("Secret plugin: ")), "{refused:?}");
-    lab.kubectl(None, &["-n", "plugin", "get", "pool", "pods"], &Value::Null).unwrap();
-    assert_eq!(outcome_of(world, "m2", MANIFESTS).await, ManifestsOutcome::Applied);
-    lab.kubectl(None, &["get", "secret", "plugin"], &Value::Null).unwrap();
     bind_users(&world.server, &cluster()).await.unwrap();
     assert!(cluster().users_bound && own_bindings(lab).contains(&"muster:users:view".to_owned()));
 }
@@ -121,7 +81,7 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let world = World::imported(&pki_of(&lab.home().join("pki")), &kubeconfig, "").await;
     world.until_condition(LinkCondition::Connected).await;
     assert_eq!(own_bindings(&lab).len(), 9, "{:?}", own_bindings(&lab));
-    Box::pin(check_manifests_and_bindings(&world, &lab)).await;
+    Box::pin(check_bindings(&world, &lab)).await;
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
     lab.post(&world.full_token(&token), "own", &pkcs10("system:node:w1", "system:nodes")).unwrap();

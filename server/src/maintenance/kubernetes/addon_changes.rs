@@ -8,7 +8,12 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, core::PartialObjectMeta};
-use muster_cluster::{claim::word, drift::Addon, maintenance::upgrade::AddonChange};
+use muster_cluster::{
+    addon::{KUBEADM_OBJECTS, ObjectId},
+    claim::word,
+    maintenance::upgrade::AddonChange,
+};
+use muster_kubeadm::addons::object::APPLIED;
 use serde_json::Value;
 
 use super::publish::MARKER;
@@ -21,39 +26,74 @@ use crate::kubernetes::{
 const FIELDS_MAX: usize = 20;
 /// The fields whose children are listed instead of themselves.
 const EXPANDED: [&str; 6] = ["spec", "template", "metadata", "labels", "annotations", "containers"];
-/// The fields that need no warning: kubeadm keeps the first, and the others only restart the Pods.
-const HARMLESS: [&str; 3] = ["replicas", "kubectl.kubernetes.io/restartedAt", MARKER];
+/// The fields that need no warning: kubeadm keeps the first, and the others only restart the Pods or
+/// record how the object was written.
+const HARMLESS: [&str; 8] = [
+    "replicas",
+    "kubectl.kubernetes.io/restartedAt",
+    MARKER,
+    APPLIED,
+    "deployment.kubernetes.io/revision",
+    "deprecated.daemonset.template.generation",
+    "kubectl.kubernetes.io/last-applied-configuration",
+    "kubernetes.io/change-cause",
+];
 
-/// Returns the changed fields of each add-on that has any.
-pub(super) async fn find(api: &Client) -> Result<Vec<AddonChange>, LinkError> {
-    let mut changes = Vec::new();
-    for (addon, resource) in [(Addon::Proxy, "daemonsets"), (Addon::Dns, "deployments")] {
-        let path = format!("/apis/apps/v1/namespaces/kube-system/{resource}/{}", addon.name());
-        let object = get::<PartialObjectMeta>(api, &path).await?;
-        let fields = object.map(|it| changed_fields(&it.metadata)).unwrap_or_default();
-        changes.extend((!fields.is_empty()).then_some(AddonChange { addon, fields }));
+/// Returns the changed fields of each add-on that has any. Muster's own fields in the objects
+/// `extended` are declared by an add-on.
+pub(super) async fn find(api: &Client, extended: &[ObjectId]) -> Result<Vec<AddonChange>, LinkError> {
+    let mut changes: Vec<AddonChange> = Vec::new();
+    for (addon, key @ [group, kind, namespace, name]) in KUBEADM_OBJECTS {
+        let base = if group.is_empty() { "/api/v1".to_owned() } else { format!("/apis/{group}/v1") };
+        let namespace = if namespace.is_empty() { String::new() } else { format!("/namespaces/{namespace}") };
+        let path = format!("{base}{namespace}/{}s/{name}", kind.to_lowercase());
+        let Some(object) = get::<PartialObjectMeta>(api, &path).await? else { continue };
+        let owner = if extended.iter().any(|id| id.key() == key) { Owner::Addon } else { Owner::Kubeadm };
+        let prefix = if group == "apps" { String::new() } else { format!("{kind}/{name}.") };
+        let fields = changed_fields(&object.metadata, owner).into_iter().map(|field| format!("{prefix}{field}"));
+        match changes.last_mut().filter(|it| it.addon == addon) {
+            Some(change) => change.fields.extend(fields),
+            None => changes.push(AddonChange { addon, fields: fields.collect() }),
+        }
     }
+    changes.iter_mut().for_each(|change| change.fields.truncate(FIELDS_MAX));
+    changes.retain(|change| !change.fields.is_empty());
     Ok(changes)
 }
 
-/// Returns the paths in `spec` that a field manager other than kubeadm owns.
-fn changed_fields(object: &ObjectMeta) -> Vec<String> {
+/// Who writes an object last in an upgrade.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Owner {
+    Kubeadm,
+    Addon,
+}
+
+/// Returns the paths that a field manager other than kubeadm owns, and that no add-on declares.
+fn changed_fields(object: &ObjectMeta, owner: Owner) -> Vec<String> {
     // The manager is the name of the binary, which installers may extend with a version.
     let others = object.managed_fields.iter().flatten().filter(|it| !or_empty(&it.manager).starts_with("kubeadm"));
+    let (own, others): (Vec<_>, Vec<_>) = others.partition(|it| {
+        owner == Owner::Addon && or_empty(&it.manager) == "muster" && or_empty(&it.operation) == "Apply"
+    });
+    let declared = own.first().and_then(|it| it.fields_v1.as_ref()).map_or(&Value::Null, |it| &it.0);
     let mut paths = BTreeSet::new();
-    for fields in others.filter_map(|it| it.fields_v1.as_ref()) {
-        add_paths(&fields.0["f:spec"], "spec", &mut paths);
+    for fields in others.iter().filter_map(|it| it.fields_v1.as_ref()) {
+        add_paths(&fields.0, declared, "", &mut paths);
     }
-    paths.into_iter().take(FIELDS_MAX).collect()
+    paths.into_iter().map(|path| path.trim_start_matches('.').to_owned()).filter(|path| path != "status").collect()
 }
 
 /// Adds the paths below `parent`. In the `FieldsV1` format, `f:NAME` is a field, `k:JSON` is a list
 /// item with its keys, and `.` is the parent itself.
-fn add_paths(fields: &Value, parent: &str, paths: &mut BTreeSet<String>) {
+fn add_paths(fields: &Value, declared: &Value, parent: &str, paths: &mut BTreeSet<String>) {
     for (key, children) in fields.as_object().into_iter().flatten() {
+        let declared = &declared[key];
         match key.split_once(':') {
+            _ if covers(declared, children) => {}
             Some(("f", name)) if HARMLESS.contains(&name) => {}
-            Some(("f", name)) if EXPANDED.contains(&name) => add_paths(children, &format!("{parent}.{name}"), paths),
+            Some(("f", name)) if EXPANDED.contains(&name) => {
+                add_paths(children, declared, &format!("{parent}.{name}"), paths)
+            }
             Some(("f", name)) => _ = paths.insert(format!("{parent}.{}", word(name))),
             Some(("k", keys)) => {
                 let keys: Value = serde_json::from_str(keys).unwrap_or_default();
@@ -62,12 +102,18 @@ fn add_paths(fields: &Value, parent: &str, paths: &mut BTreeSet<String>) {
                 if children.get(".").is_some() {
                     paths.insert(item);
                 } else {
-                    add_paths(children, &item, paths);
+                    add_paths(children, declared, &item, paths);
                 }
             }
             _ => {}
         }
     }
+}
+
+/// Checks whether `declared` has all of `fields`.
+fn covers(declared: &Value, fields: &Value) -> bool {
+    let mut children = fields.as_object().into_iter().flatten().filter(|(key, _)| *key != ".");
+    declared.is_object() && children.all(|(key, children)| covers(&declared[key], children))
 }
 
 #[cfg(test)]
@@ -78,8 +124,11 @@ mod tests {
     use crate::kubernetes::http_calls::parse;
 
     fn changed(manager: &str, spec: &Value) -> Vec<String> {
-        let fields = json!({ "f:metadata": { "f:labels": { "f:team": {} } }, "f:spec": spec, "f:status": {} });
-        changed_fields(&parse(json!({ "managedFields": [{ "manager": manager, "fieldsV1": fields }] })).unwrap())
+        let fields = json!({ "f:spec": spec, "f:status": {} });
+        changed_fields(
+            &parse(json!({ "managedFields": [{ "manager": manager, "fieldsV1": fields }] })).unwrap(),
+            Owner::Addon,
+        )
     }
 
     #[test]
@@ -92,6 +141,17 @@ mod tests {
         let expected = ["containers[coredns].resources", "containers[sidecar]", "nodeSelector"];
         assert_eq!(changed("kubectl-edit", &spec), expected.map(|path| format!("spec.template.spec.{path}")));
         assert!(changed("kubeadm", &spec).is_empty());
+    }
+
+    #[test]
+    fn fields_that_an_addon_declares_are_not_changes() {
+        let entry = |manager: &str, operation: &str, pod: Value| json!({ "manager": manager, "operation": operation, "fieldsV1": { "f:spec": { "f:template": { "f:spec": pod } } } });
+        let edit = json!({ "f:nodeSelector": {}, "f:dnsConfig": { ".": {}, "f:options": {}, "f:searches": {} } });
+        let declared = json!({ "f:nodeSelector": {}, "f:dnsConfig": { "f:options": {} }, "f:priority": {} });
+        let entries = [entry("kubectl-edit", "Update", edit), entry("muster", "Apply", declared)];
+        let object = parse(json!({ "managedFields": entries })).unwrap();
+        assert_eq!(changed_fields(&object, Owner::Addon), ["spec.template.spec.dnsConfig"]);
+        assert_eq!(changed_fields(&object, Owner::Kubeadm).len(), 3, "the add-on has been removed");
     }
 
     #[test]

@@ -111,7 +111,9 @@ pub(crate) async fn sync(
     if drain.reads_leases {
         drained.leases = Some(Box::pin(read_leases(api)).await.map_err(|error| error.to_string()));
     }
-    drained.addons = gates::addons(api, gates::Excused { not_ready: &not_ready, leaving }).await;
+    // The maintenance of a Node without a network plugin may be its cure.
+    let excused = gates::Excused { not_ready: &not_ready, without_plugin: &std::collections::BTreeSet::new(), leaving };
+    drained.addons = Box::pin(gates::addons(api, &drain.workloads, excused)).await;
     drained.verified = Box::pin(gates::verify(api, &drain.verify)).await;
     drained.not_ready = not_ready.into_iter().take(NAMES_MAX).collect();
     Ok(drained)

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::{
     api::{
-        apps::v1::{DaemonSet, Deployment},
+        apps::v1::{DaemonSet, Deployment, StatefulSet},
         core::v1::{Node, NodeSelectorRequirement, NodeSelectorTerm, Pod, Taint},
     },
     apimachinery::pkg::{
@@ -16,15 +16,17 @@ use k8s_openapi::{
 };
 use kube::{Client, ResourceExt as _, core::SelectorExt as _};
 use muster_cluster::{
+    addon::ObjectId,
     claim::word,
     maintenance::gates::{AddonProblem, DaemonPod, NodeCheck, PodSelector},
 };
 use muster_state::limits::clip;
+use serde_json::Value;
 
 use super::pod::{self, CACHED};
 use crate::kubernetes::{
     error::LinkError,
-    http_calls::{count, for_each, full_name, get, list, or_empty},
+    http_calls::{count, find, for_each, full_name, get, items, list, or_empty, parse, text},
 };
 
 const KUBE_PROXY: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy";
@@ -32,10 +34,13 @@ const CORE_DNS: &str = "/apis/apps/v1/namespaces/kube-system/deployments/coredns
 
 /// The names of the Nodes whose unready Pods do not close the gate.
 #[derive(Clone, Copy)]
-pub(super) struct Excused<'a> {
-    pub(super) not_ready: &'a BTreeSet<String>,
+pub(crate) struct Excused<'a> {
+    pub(crate) not_ready: &'a BTreeSet<String>,
+    /// The Nodes in `not_ready` that only lack a network plugin. A failing Pod there is not excused,
+    /// because it may be that plugin.
+    pub(crate) without_plugin: &'a BTreeSet<String>,
     /// The Nodes that are being removed, possibly because their Pods fail.
-    pub(super) leaving: &'a [String],
+    pub(crate) leaving: &'a [String],
 }
 
 /// A summary of the readiness of an add-on's Pods, used to decide whether it has rolled out.
@@ -45,6 +50,8 @@ struct AddonPods {
     ready: u64,
     /// The excused Nodes that have an unready Pod of the add-on.
     unready_nodes: BTreeSet<String>,
+    /// Whether one of those Nodes only lacks a network plugin.
+    has_node_without_plugin: bool,
     /// One of those Nodes that is being removed. Empty if none is.
     leaving_node: String,
     /// The first Pod that is not Ready although its Node is Ready.
@@ -55,17 +62,21 @@ impl AddonPods {
     fn add(&mut self, object: &Pod, excused: Excused<'_>) {
         let node = pod::node_name(object);
         let is_leaving = excused.leaving.iter().any(|name| name == node);
-        if excused.not_ready.contains(node) || (is_leaving && !pod::is_ready(object)) {
+        let may_be_cause = excused.without_plugin.contains(node) && pod::failure(object).is_some();
+        if (excused.not_ready.contains(node) && !may_be_cause) || (is_leaving && !pod::is_ready(object)) {
             // Prefer a Node whose drain has yet to begin, because only that needs the gate.
             if is_leaving && (self.leaving_node.is_empty() || !pod::is_terminating(object)) {
                 node.clone_into(&mut self.leaving_node);
             }
             self.unready_nodes.insert(node.to_owned());
+            self.has_node_without_plugin |= excused.without_plugin.contains(node);
         } else if pod::is_ready(object) {
             self.ready += 1;
         } else if !node.is_empty() && !pod::is_terminating(object) {
             let is_only_failure = self.problem.is_none() && pod::failure(object).is_some();
-            let problem = self.problem.get_or_insert_with(|| problem(&describe_unready(object)));
+            let own = AddonProblem { is_failing: pod::failure(object).is_some(), ..problem(&describe_unready(object)) };
+            self.problem.take_if(|first| own.is_failing && !first.is_failing);
+            let problem = self.problem.get_or_insert(own);
             problem.node = if is_only_failure { node.to_owned() } else { String::new() };
         }
     }
@@ -73,12 +84,12 @@ impl AddonPods {
     /// Describes the add-on's first unready Pod, if any. The Pod's Node is given as the cause only
     /// if `is_updated` is true, because otherwise the add-on's running update is the likely cause.
     fn into_problem(self, is_updated: bool) -> Option<AddonProblem> {
-        self.problem.map(|found| if is_updated { found } else { problem(&found.message) })
+        self.problem.map(|found| if is_updated { found } else { AddonProblem { node: String::new(), ..found } })
     }
 }
 
 fn problem(message: &str) -> AddonProblem {
-    AddonProblem { message: clip(message), node: String::new() }
+    AddonProblem { message: clip(message), ..AddonProblem::default() }
 }
 
 fn describe_unready(object: &Pod) -> String {
@@ -94,34 +105,128 @@ fn is_observed(metadata: &ObjectMeta, observed_generation: Option<i64>) -> bool 
     observed_generation.unwrap_or_default() >= metadata.generation.unwrap_or_default()
 }
 
-/// Checks that kube-proxy and CoreDNS have rolled out, and returns the problem if that cannot be
-/// confirmed. An add-on that is not installed passes.
-pub(super) async fn addons(api: &Client, excused: Excused<'_>) -> Option<AddonProblem> {
-    match tokio::try_join!(Box::pin(kube_proxy(api, excused)), Box::pin(core_dns(api, excused))) {
-        Ok((of_proxy, of_dns)) => of_proxy.or(of_dns),
-        Err(error) => Some(problem(&format!("the status of kube-proxy and CoreDNS cannot be read: {error}"))),
+/// Checks that kube-proxy, CoreDNS and then `of_rollout` have rolled out, and returns the first problem
+/// if that cannot be confirmed. kube-proxy and CoreDNS pass if they are not installed.
+pub(super) async fn addons(api: &Client, of_rollout: &[ObjectId], excused: Excused<'_>) -> Option<AddonProblem> {
+    let kube_proxy = async {
+        let Some(set) = get::<DaemonSet>(api, KUBE_PROXY).await? else { return Ok(None) };
+        daemon_set(api, &set, excused).await
+    };
+    match tokio::try_join!(Box::pin(kube_proxy), Box::pin(core_dns(api, excused))) {
+        Ok((None, None)) => {}
+        Ok((of_proxy, of_dns)) => return of_proxy.or(of_dns),
+        Err(error) => return Some(problem(&format!("the status of kube-proxy and CoreDNS cannot be read: {error}"))),
+    }
+    let found = Box::pin(workloads(api, of_rollout, excused)).await;
+    let found = found.unwrap_or_else(|error| Some(problem(&format!("the add-ons' workloads cannot be read: {error}"))));
+    found.map(|found| AddonProblem { is_of_rollout: true, ..found })
+}
+
+/// Checks that an add-on's workloads have rolled out. Returns the first failure, or else the first
+/// workload that is still starting.
+pub(crate) async fn workloads(
+    api: &Client,
+    ids: &[ObjectId],
+    excused: Excused<'_>,
+) -> Result<Option<AddonProblem>, LinkError> {
+    let mut first = None;
+    for id in ids {
+        let ObjectId { api_version, kind, namespace, name } = id;
+        let path = format!("/apis/{api_version}/namespaces/{namespace}/{}s/{name}", kind.to_lowercase());
+        let found = match (find(api, &path).await?, kind.as_str()) {
+            // A Job may be a hook that did not run, or have a TTL.
+            (job, "Job") => job.and_then(|job| job_problem(id, &job)),
+            (None, _) => Some(AddonProblem { is_failing: true, ..problem(&format!("{id} was deleted")) }),
+            (Some(object), "DaemonSet") => Box::pin(daemon_set(api, &Box::new(parse(object)?), excused)).await?,
+            (Some(object), _) => Box::pin(replicas(api, kind, object, excused)).await?,
+        };
+        match found {
+            Some(found) if found.is_failing => return Ok(Some(found)),
+            found => first = first.or(found),
+        }
+    }
+    Ok(first)
+}
+
+/// Returns why the Job `id`, whose content is `job`, has not completed.
+pub(crate) fn job_problem(id: &ObjectId, job: &Value) -> Option<AddonProblem> {
+    let condition =
+        |kind: &str| items(&job["status"]["conditions"]).iter().find(|it| it["type"] == kind && it["status"] == "True");
+    match condition("Failed") {
+        Some(failed) => Some(AddonProblem {
+            is_failing: true,
+            ..problem(&format!("{id} has failed ({})", word(text(&failed["reason"]))))
+        }),
+        None if job["spec"]["suspend"] == true => None,
+        None => condition("Complete").is_none().then(|| problem(&format!("{id} has not completed"))),
     }
 }
 
-async fn kube_proxy(api: &Client, excused: Excused<'_>) -> Result<Option<AddonProblem>, LinkError> {
-    let Some(set) = get::<DaemonSet>(api, KUBE_PROXY).await? else { return Ok(None) };
+async fn selected_pods(
+    api: &Client,
+    owner: &ObjectMeta,
+    selector: Option<&LabelSelector>,
+    excused: Excused<'_>,
+) -> Result<AddonPods, LinkError> {
+    let selector = selector.and_then(pod::parse_selector).unwrap_or_default().to_string();
+    let mut pods = AddonPods::default();
+    for_each(api, &pod::with_labels(or_empty(&owner.namespace), &selector), |object: &Pod| pods.add(object, excused))
+        .await?;
+    Ok(pods)
+}
+
+/// Checks a Deployment or a StatefulSet.
+async fn replicas(
+    api: &Client,
+    kind: &str,
+    object: Value,
+    excused: Excused<'_>,
+) -> Result<Option<AddonProblem>, LinkError> {
+    let (status, wanted) = (&object["status"], &object["spec"]["replicas"]);
+    let is_complete = ["replicas", "updatedReplicas", "availableReplicas"].iter().all(|field| status[field] == *wanted);
+    if is_complete && status["observedGeneration"] == object["metadata"]["generation"] {
+        return Ok(None);
+    }
+    let (metadata, selector) = (parse(object["metadata"].clone())?, parse(object["spec"]["selector"].clone())?);
+    let pods = selected_pods(api, &metadata, Some(&selector), excused).await?;
+    Ok(if kind == "Deployment" {
+        deployment_problem(&parse(object)?, pods)
+    } else {
+        stateful_set_problem(&parse(object)?, pods)
+    })
+}
+
+fn stateful_set_problem(set: &StatefulSet, pods: AddonPods) -> Option<AddonProblem> {
+    let (status, spec) = (set.status.clone().unwrap_or_default(), set.spec.as_ref());
+    let (wanted, strategy) =
+        (count(spec.and_then(|it| it.replicas)), spec.and_then(|it| it.update_strategy.clone()).unwrap_or_default());
+    let partition = count(strategy.rolling_update.and_then(|it| it.partition));
+    let is_updated = is_observed(&set.metadata, status.observed_generation)
+        && (or_empty(&strategy.type_) == "OnDelete" || count(status.updated_replicas) + partition >= wanted);
+    replicas_problem(
+        "StatefulSet",
+        &set.metadata,
+        (is_updated, wanted == 0 || count(status.available_replicas) > 0),
+        pods,
+    )
+}
+
+async fn daemon_set(api: &Client, set: &DaemonSet, excused: Excused<'_>) -> Result<Option<AddonProblem>, LinkError> {
     let status = set.status.clone().unwrap_or_default();
     let done = count(status.updated_number_scheduled).min(count(status.number_available));
     // There is one Pod for each Node, so list them only if the status does not suffice.
     if is_observed(&set.metadata, status.observed_generation) && done >= count(status.desired_number_scheduled) {
         return Ok(None);
     }
-    let selector =
-        set.spec.as_ref().and_then(|spec| pod::parse_selector(&spec.selector)).unwrap_or_default().to_string();
-    let mut pods = AddonPods::default();
-    for_each(api, &pod::with_labels("kube-system", &selector), |object: &Pod| pods.add(object, excused)).await?;
-    Ok(kube_proxy_problem(&set, pods))
+    let pods = selected_pods(api, &set.metadata, set.spec.as_ref().map(|spec| &spec.selector), excused).await?;
+    Ok(daemon_set_problem(set, pods))
 }
 
-fn kube_proxy_problem(set: &DaemonSet, pods: AddonPods) -> Option<AddonProblem> {
+fn daemon_set_problem(set: &DaemonSet, pods: AddonPods) -> Option<AddonProblem> {
     let status = set.status.clone().unwrap_or_default();
     let (desired, updated) = (count(status.desired_number_scheduled), count(status.updated_number_scheduled));
     let (ready, down) = (pods.ready, pods.unready_nodes.len() as u64);
+    let has_node_without_plugin = pods.has_node_without_plugin;
     let strategy = set.spec.as_ref().and_then(|spec| spec.update_strategy.clone()).unwrap_or_default();
     let limit = match strategy.rolling_update.and_then(|it| it.max_unavailable) {
         Some(IntOrString::Int(limit)) => count(limit),
@@ -137,8 +242,9 @@ fn kube_proxy_problem(set: &DaemonSet, pods: AddonPods) -> Option<AddonProblem> 
         is_observed(&set.metadata, status.observed_generation) && (updated + down >= desired || cannot_progress);
     pods.into_problem(is_updated).or_else(|| {
         let counts = format!("{updated} of {desired} Pods are updated, and {ready} are Ready");
-        (!is_updated || ready + down < desired)
-            .then(|| problem(&format!("DaemonSet kube-system/kube-proxy is rolling out: {counts}")))
+        // A network plugin that has not started anywhere is the reason why no Node is Ready.
+        (!is_updated || ready + down < desired || (ready == 0 && has_node_without_plugin))
+            .then(|| problem(&format!("DaemonSet {} is rolling out: {counts}", full_name(&set.metadata))))
     })
 }
 
@@ -147,21 +253,30 @@ async fn core_dns(api: &Client, excused: Excused<'_>) -> Result<Option<AddonProb
     let mut pods = AddonPods::default();
     let replicas = list::<Pod>(api, &format!("{}&{CACHED}", pod::dns_replicas())).await?;
     replicas.iter().for_each(|object| pods.add(object, excused));
-    Ok(core_dns_problem(&deployment, pods))
+    Ok(deployment_problem(&deployment, pods))
 }
 
-fn core_dns_problem(deployment: &Deployment, pods: AddonPods) -> Option<AddonProblem> {
+fn deployment_problem(deployment: &Deployment, pods: AddonPods) -> Option<AddonProblem> {
     let status = deployment.status.clone().unwrap_or_default();
     let old = count(status.replicas).saturating_sub(count(status.updated_replicas));
     let is_updated = is_observed(&deployment.metadata, status.observed_generation) && old == 0;
     let is_available =
         count(status.available_replicas) > 0 || deployment.spec.as_ref().is_some_and(|it| it.replicas == Some(0));
-    // The removal of this Node moves a replica elsewhere. All other work waits for DNS.
+    replicas_problem("Deployment", &deployment.metadata, (is_updated, is_available), pods)
+}
+
+fn replicas_problem(
+    kind: &str,
+    metadata: &ObjectMeta,
+    (is_updated, is_available): (bool, bool),
+    pods: AddonPods,
+) -> Option<AddonProblem> {
+    // The removal of this Node moves a replica elsewhere. All other work waits for the workload.
     let node = if is_updated { pods.leaving_node.clone() } else { String::new() };
     pods.into_problem(is_updated).or_else(|| {
         let why = if is_updated { "has no available replica" } else { "still has replicas of its previous revision" };
         (!is_updated || !is_available)
-            .then(|| AddonProblem { message: format!("Deployment kube-system/coredns {why}"), node })
+            .then(|| AddonProblem { node, ..problem(&format!("{kind} {} {why}", full_name(metadata))) })
     })
 }
 
@@ -269,10 +384,9 @@ fn wants_pod_on(set: &DaemonSet, node: &Node) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
-    use crate::kubernetes::http_calls::parse;
 
     fn mk_pod(node: &str, is_ready: bool) -> Pod {
         let owner = json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "name": "disk", "controller": true });
@@ -291,7 +405,14 @@ mod tests {
     fn summary(pods: &[Pod]) -> AddonPods {
         let mut summary = AddonPods::default();
         pods.iter().for_each(|pod| {
-            summary.add(pod, Excused { not_ready: &["down".to_owned()].into(), leaving: &["leaving".to_owned()] })
+            summary.add(
+                pod,
+                Excused {
+                    not_ready: &["down".to_owned()].into(),
+                    without_plugin: &BTreeSet::new(),
+                    leaving: &["leaving".to_owned()],
+                },
+            )
         });
         summary
     }
@@ -302,7 +423,7 @@ mod tests {
             let status =
                 json!({ "observedGeneration": 2, "desiredNumberScheduled": 2, "updatedNumberScheduled": updated });
             let set = json!({ "metadata": { "generation": generation }, "status": status });
-            kube_proxy_problem(&parse(set).unwrap(), summary(pods)).map(|problem| problem.message)
+            daemon_set_problem(&parse(set).unwrap(), summary(pods)).map(|problem| problem.message)
         };
         let (ready, down) = ([mk_pod("a", true), mk_pod("b", true)], [mk_pod("a", true), mk_pod("down", false)]);
         assert_eq!([check(2, 2, &ready), check(2, 1, &down), check(2, 0, &down)], [None, None, None]);
@@ -315,7 +436,7 @@ mod tests {
     fn core_dns_health_check_ignores_unscheduled_pods_and_names_a_node_only_for_a_single_failing_pod() {
         let check = |updated: u64, available: u64, pods: &[Pod]| {
             let status = json!({ "replicas": 2, "updatedReplicas": updated, "availableReplicas": available });
-            core_dns_problem(&parse(json!({ "status": status })).unwrap(), summary(pods)).map(|problem| problem.node)
+            deployment_problem(&parse(json!({ "status": status })).unwrap(), summary(pods)).map(|problem| problem.node)
         };
         let mut failing = mk_pod("b", false);
         let state = json!({ "waiting": { "reason": "ErrImagePull" } });
@@ -335,8 +456,8 @@ mod tests {
         let dns = json!({ "status": { "replicas": 2, "updatedReplicas": 2, "availableReplicas": 1 } });
         for (node, is_open) in [("leaving", true), ("b", false)] {
             let one = [mk_pod("a", true), mk_pod(node, false)];
-            assert_eq!(kube_proxy_problem(&parse(set.clone()).unwrap(), summary(&one)).is_none(), is_open);
-            assert_eq!(core_dns_problem(&parse(dns.clone()).unwrap(), summary(&one)).is_none(), is_open);
+            assert_eq!(daemon_set_problem(&parse(set.clone()).unwrap(), summary(&one)).is_none(), is_open);
+            assert_eq!(deployment_problem(&parse(dns.clone()).unwrap(), summary(&one)).is_none(), is_open);
         }
     }
 
@@ -344,7 +465,8 @@ mod tests {
     fn core_dns_without_an_available_replica_admits_only_the_removal_of_a_node_that_has_one() {
         for (updated, node, exempt) in [(2, "leaving", "leaving"), (1, "leaving", ""), (2, "down", "")] {
             let dns = json!({ "status": { "replicas": 2, "updatedReplicas": updated } });
-            let found = core_dns_problem(&parse(dns).unwrap(), summary(&[mk_pod(node, false), mk_pod("down", false)]));
+            let found =
+                deployment_problem(&parse(dns).unwrap(), summary(&[mk_pod(node, false), mk_pod("down", false)]));
             assert_eq!(found.expect("the gate is closed").node, exempt);
         }
     }

@@ -126,7 +126,7 @@ async fn full_inspection(server: &Server, cluster: &Cluster) -> Result<Inspectio
         deprecated: deprecated(api, &responses).await?,
         webhooks: webhooks(api).await?,
         blocking_pods: Box::pin(blocking_pods::find(api)).await?,
-        addon_changes: addon_changes::find(api).await?,
+        addon_changes: Box::pin(addon_changes::find(api, &cluster.extended_kubeadm_objects())).await?,
         unread_api_servers: u32::try_from(clients.len().max(1) - responses.len()).unwrap_or(u32::MAX),
         ..inspection
     })

@@ -232,7 +232,14 @@ async fn publish(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
     let until = Instant::now() + Duration::from_secs(120);
     while let Some(before @ Publication::Waiting(_)) = store.read(recorded).filter(|_| Instant::now() < until) {
         let is_simulated = store.read(|state| access::is_simulated(state, cluster));
-        let result = match if is_simulated { Ok(()) } else { Box::pin(step(&client, cluster)).await } {
+        let addons =
+            store.read(|state| state.clusters.get(&cluster.id).and_then(|it| state.why_endpoint_waits_for_addons(it)));
+        let outcome = match addons {
+            Some(why) => Err(Interruption::Waiting(why)),
+            None if is_simulated => Ok(()),
+            None => Box::pin(step(&client, cluster)).await,
+        };
+        let result = match outcome {
             Ok(()) => Publication::Done,
             Err(Interruption::Waiting(what)) => Publication::Waiting(muster_state::limits::clip(&what)),
             Err(Interruption::Failed(why)) => Publication::Failed(why),
@@ -472,6 +479,10 @@ async fn check_drift(client: &Client, server: &Server, id: &ClusterId) -> Result
             }
         }
     }
+    let extended =
+        server.store.read(|state| Some(state.clusters.get(id)?.extended_kubeadm_objects())).unwrap_or_default();
+    let Ok(changes) = Box::pin(super::addon_changes::find(client, &extended)).await else { return Ok(()) };
+    drift.extend(changes.iter().flat_map(|it| it.fields.iter().map(|path| Difference::of_addon(it.addon, path))));
     drift.truncate(LIST_MAX);
     if drift != before {
         server.store.propose(RecordConfigMapDrift { cluster: id.clone(), generation, drift }).await?;

@@ -27,6 +27,7 @@ pub(super) fn all(inputs: &Inputs<'_>, from: &str) -> Vec<String> {
     all.extend(releases.iter().take(limits::RELEASES_MAX).flat_map(|it| settings(inputs, &it.version)));
     all.extend(machines(inputs));
     all.extend(missing_bundles(inputs));
+    all.extend(missing_images(inputs));
     // A configuration change may be the fix for an alarm, but an upgrade cannot be.
     let writable = inputs.cluster.condition(ClusterCondition::EtcdWritable);
     if writable.status == ConditionStatus::False && !releases.is_empty() {
@@ -71,6 +72,25 @@ fn missing_bundles(inputs: &Inputs<'_>) -> BTreeSet<String> {
         missing.map(|why| why.to_string()).collect()
     };
     inputs.request.releases.iter().take(limits::RELEASES_MAX).flat_map(of_release).collect()
+}
+
+/// Returns a blocker if the last release's bundle lacks an add-on's image that the current bundle has.
+/// The upgrade unpins that image, and later nodes would never get it.
+fn missing_images(inputs: &Inputs<'_>) -> Option<String> {
+    let (cluster, version) = (inputs.cluster, &inputs.request.releases.last()?.version);
+    let used = || cluster.addons.iter().filter(|it| !it.is_handed_over).flat_map(|it| &it.content.images);
+    let mut seen = BTreeSet::new();
+    let bundles = inputs.nodes.iter().filter_map(|node| {
+        let [old, new] =
+            [&cluster.spec.kubernetes.version, version].map(|it| inputs.state.bundle_of(cluster, node, it));
+        old.zip(new).filter(|(old, _)| seen.insert(&old.architecture))
+    });
+    let missing =
+        bundles.flat_map(|(old, new)| used().filter(|it| old.images.contains(it) && !new.images.contains(it)));
+    let names = format_names(missing.cloned().collect::<BTreeSet<_>>().into_iter())?;
+    Some(format!(
+        "the bundle of {version} lacks images of add-ons: {names}; create it with `muster bundle create -f FILE`"
+    ))
 }
 
 fn versions(inputs: &Inputs<'_>, from: &str) -> Vec<String> {

@@ -158,6 +158,7 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
         };
         dropped.extend(node.local_changes().iter().filter(is_dropped).map(|it| (node, place.pool.as_str(), it)));
     }
+    check_addon_drift(inputs, plan);
     let edits = config_map_edits(inputs);
     if !edits.is_empty() {
         let list: Vec<String> = edits.iter().take(CHANGES_SHOWN).map(ToString::to_string).collect();
@@ -186,6 +187,27 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
             "the rollout would discard local changes. Add them to the cluster file and apply it, or discard them with \
              --overwrite-drift: {list}"
         ));
+    }
+}
+
+/// Adds a blocker to `plan` if an upgrade would discard changes to kube-proxy or CoreDNS, or a warning if
+/// the user allows that or a kubeadm patch may keep them.
+fn check_addon_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
+    let spec = &inputs.cluster.spec;
+    let changes = inputs.inspection.iter().flat_map(|it| &it.addon_changes).filter(|_| inputs.last().is_some());
+    for change in changes.filter(|change| !spec.excluded().contains(&change.addon)) {
+        let (workload, fields) = (Difference::of_addon(change.addon, "").component, change.fields.join(", "));
+        let problem = format!("kubeadm replaces the {workload}, and discards the changes to {fields}");
+        if inputs.request.options.overwrite_drift {
+            plan.warnings.push(problem);
+        } else if workload == Component::DnsDeployment
+            && spec.files.iter().any(|it| it.path.contains("/corednsdeployment"))
+        {
+            plan.warnings.push(format!("{problem}, unless the corednsdeployment patch has them"));
+        } else {
+            let fix = "Declare them in an add-on (docs/clusters/add-ons.md), or discard them with --overwrite-drift";
+            plan.blockers.push(format!("{problem}. {fix}"));
+        }
     }
 }
 

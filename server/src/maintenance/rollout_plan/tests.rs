@@ -201,7 +201,7 @@ fn plan_names_the_changes_to_an_addon_only_if_kubeadm_will_replace_it() {
     inspection["addon_changes"] = json!([{ "addon": "Dns", "fields": ["spec.strategy"] }]);
     fixture.cluster.maintenance.inspection = inspection.to_string();
     let is_named = |fixture: &Fixture, versions: &[&str]| {
-        fixture.plan(versions).warnings.iter().any(|it| it.contains("coredns") && it.contains("spec.strategy"))
+        fixture.plan(versions).blockers.iter().any(|it| it.contains("coredns") && it.contains("spec.strategy"))
     };
     assert!(is_named(&fixture, &[NEW]));
     fixture.set_api_server_flag("v", "2");

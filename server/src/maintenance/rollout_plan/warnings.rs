@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use muster_cluster::{
     claim,
-    drift::Addon,
     enums::SoftwareSource,
     maintenance::{
         drain::{BLOCKING_PODS_MAX, DrainOptions, Obstacle},
-        upgrade::{AddonChange, Inspection},
+        upgrade::Inspection,
     },
     release::{EtcdVerdict, VersionNumbers},
 };
@@ -27,6 +26,7 @@ pub(super) fn all(inputs: &Inputs<'_>) -> Vec<String> {
     all.extend(inputs.inspection.iter().flat_map(|inspection| of_inspection(inputs, inspection)));
     all.extend(of_endpoint(inputs));
     all.extend(of_machines(inputs));
+    all.extend(inputs.state.plan_warnings(inputs.nodes.iter().copied().filter(|node| inputs.updates(node).any())));
     all.extend(container_runtime_warning(inputs));
     if let Some(running) = cluster.maintenance.running() {
         all.push(format!("this replaces the unfinished rollout of {}", running.target()));
@@ -111,7 +111,6 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
         node => format!("webhook {} refuses requests while {} is drained", word(&hook.name), claim::word(node)),
     }));
     all.extend(drain_warnings(inputs, inspection));
-    all.extend(inspection.addon_changes.iter().filter_map(|change| addon_warning(inputs, change)));
     let foreign = format_names(
         inspection.kubelets.iter().flat_map(|it| &it.nodes).filter(|name| !inputs.is_managed_node(name)).map(word),
     );
@@ -128,19 +127,6 @@ fn of_inspection(inputs: &Inputs<'_>, inspection: &Inspection) -> Vec<String> {
     all
 }
 
-/// Returns a warning if kubeadm will replace an add-on that has been changed.
-fn addon_warning(inputs: &Inputs<'_>, AddonChange { addon, fields }: &AddonChange) -> Option<String> {
-    inputs.last().filter(|_| !inputs.cluster.spec.excluded().contains(addon))?;
-    let (kind, fix) = match addon {
-        Addon::Proxy => ("DaemonSet", "apply them again afterwards"),
-        Addon::Dns => {
-            ("Deployment", "only a corednsdeployment patch keeps them (docs/clusters/change-configuration.md)")
-        }
-    };
-    let (name, fields) = (addon.name(), fields.join(", "));
-    Some(format!("kubeadm replaces the {kind} kube-system/{name}, and discards the changes to {fields}; {fix}"))
-}
-
 /// Returns the warnings about a change of the control plane endpoint.
 fn of_endpoint(inputs: &Inputs<'_>) -> Vec<String> {
     let (current, desired) = (inputs.cluster.endpoint(), &inputs.cluster.configuration.desired().settings);
@@ -155,8 +141,8 @@ fn of_endpoint(inputs: &Inputs<'_>) -> Vec<String> {
     let old = &inputs.cluster.configuration.published.settings.virtual_ip;
     let removed = (!old.is_empty() && *old != desired.virtual_ip).then(|| {
         format!(
-            "the virtual IP {old} is removed when the rollout is complete: nodes without an agent and add-ons that \
-             still use it lose the API"
+            "the virtual IP {old} is removed when the rollout is complete: nodes without an agent, and add-ons \
+             without a placeholder for it, lose the API"
         )
     });
     let snapshots = (!inputs.cluster.snapshots.kept.is_empty()).then(|| {

@@ -4,19 +4,18 @@ use muster_cluster::claim;
 use muster_proto::admin::v1::{Node as Wire, node::HealthProblem};
 use muster_state::{
     Phase, State,
-    record::{Cluster, ManifestsOutcome, Node},
+    record::{AddonPhase, Cluster, Node},
 };
 
-/// The reason that containerd and CRI-O report while they have no network configuration. The
-/// kubelet repeats it in the message of the Node's Ready condition.
-const NO_PLUGIN: &str = "NetworkPluginNotReady";
+use crate::kubernetes::nodes::NO_NETWORK_PLUGIN;
 
 /// Adds an explanation and advice to the rendered node if it has no network plugin.
 pub(super) fn explain(state: &State, node: &Node, rendered: Wire) -> Wire {
     // In this phase the message ends with the Node's condition, as observed by the agent or the
     // link.
     let reported = node.message.quoted_text();
-    let reported = reported.filter(|reported| node.phase == Phase::WaitingForNodeReady && reported.contains(NO_PLUGIN));
+    let reported =
+        reported.filter(|reported| node.phase == Phase::WaitingForNodeReady && reported.contains(NO_NETWORK_PLUGIN));
     let cluster = node.placement().and_then(|placement| state.clusters.get(&placement.cluster));
     let Some((reported, cluster)) = reported.zip(cluster) else { return rendered };
     let (advice, next) = advice(state, cluster);
@@ -32,19 +31,19 @@ fn advice(state: &State, cluster: &Cluster) -> (String, String) {
     let kubeconfig = if cluster.issues_certificates() { format!("muster kubeconfig {name}") } else { String::new() };
     let first = if kubeconfig.is_empty() { String::new() } else { format!("`{kubeconfig}`, then ") };
     let has_ready_control_plane = state.joined_control_planes(&cluster.id).any(|other| other.phase == Phase::Ready);
-    match cluster.manifests().map(|manifests| &manifests.outcome) {
-        Some(ManifestsOutcome::Waiting) => ("the cluster's manifests are not applied yet".to_owned(), describe),
-        Some(ManifestsOutcome::Failed(_)) => {
-            (format!("the cluster's manifests could not be applied, and `{describe}` shows why"), describe)
+    match cluster.addons.iter().map(|addon| cluster.addon_phase(addon)).min() {
+        Some(AddonPhase::Pending) => ("the cluster's add-ons are not applied yet".to_owned(), describe),
+        Some(AddonPhase::Failed | AddonPhase::Degraded) => {
+            (format!("an add-on fails, and `{describe}` shows why"), describe)
         }
         None if !has_ready_control_plane => {
             let advice = format!(
                 "if the cluster has none, install one such as Flannel, Calico or Cilium. Run {first}`kubectl apply -f \
-                 PLUGIN.yaml`, or name that file under `manifests:` in the cluster file"
+                 PLUGIN.yaml`, or name that file under `addons:` in the cluster file"
             );
             (advice, kubeconfig)
         }
-        Some(ManifestsOutcome::Applied) | None => {
+        Some(AddonPhase::Progressing | AddonPhase::Ready) | None => {
             let advice =
                 format!("its Pod may be starting. If this persists, check with {first}`kubectl get pods -A -o wide`");
             (advice, kubeconfig)

@@ -10,7 +10,6 @@ messages! {
     log_of_node(unit, node) = "log of {unit} on {node}";
     fleet(id) = "fleet {id}";
     cluster(name) = "cluster {name}";
-    manifest_files(files, cluster) = "manifests [{files}] of cluster {cluster}";
     etcd_member_of_cluster(member, cluster) = "etcd member {member} of cluster {cluster}";
     for_node(name) = " for node {name}";
     enrolment_token_of_cluster(id, cluster, name) = "enrolment token {id} of cluster {cluster}{name}";

@@ -3,6 +3,11 @@
 use crate::message::messages;
 
 messages! {
+    kubelet_repair_needs_ca_key() = "Muster lacks the CA's key, so it cannot issue a new one (docs/clusters/certificates.md)";
+    kubelet_repair_needs_member() = "a node that is joining or leaving gets no new one";
+    kubelet_repair_paused() = "Muster issues a new one when the cluster is no longer paused";
+    kubelet_repair_failed(why) = "the last attempt to replace it failed: {why}";
+    kubelet_certificates_per_repair() = "kubelet certificates per repair";
     clock_ahead() = "its clock is ahead, so other nodes would reject its new certificates";
     renewed_certificates_already_due() =
         "the new certificates are already due for renewal: the node's clock may be behind";

@@ -3,8 +3,6 @@
 pub(crate) mod create_cluster;
 pub(crate) mod update_cluster;
 
-use std::mem::discriminant;
-
 use muster_cluster::condition::ConditionStatus;
 use serde::{Deserialize, Serialize};
 
@@ -14,10 +12,7 @@ use crate::{
     enrolment::commands::enrol::correct_queue,
     limits,
     message::{Message, msg},
-    record::{
-        CaCertificate, ClusterHealth, Condition, Credentials, JobState, LinkCondition, LinkStatus, Manifests,
-        ManifestsOutcome, Node, Origin, SealedSecret,
-    },
+    record::{CaCertificate, ClusterHealth, Condition, Credentials, JobState, LinkCondition, LinkStatus, Node, Origin},
     state::Context,
 };
 
@@ -155,18 +150,10 @@ pub enum Applied {
     Rbac,
     /// The role bindings for the groups in users' certificates.
     UserBindings,
-    /// One revision of the cluster's manifests.
-    Manifests {
-        /// The revision of the manifests that Muster tried to apply. A result for an outdated or
-        /// already applied revision is ignored.
-        revision: u64,
-        /// The error if the manifests could not be applied, or `None` on success.
-        problem: Option<String>,
-    },
 }
 
 impl RecordApplied {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let id = self.cluster;
         let cluster = state.clusters.get_mut(&id).ok_or_else(|| Refusal::not_found("cluster", &id))?;
         state.changes.push(Change::Cluster(id.clone()));
@@ -177,20 +164,6 @@ impl RecordApplied {
                 state.event(false, Reason::RbacInstalled, text, Some(id), None);
             }
             Applied::UserBindings => cluster.users_bound = true,
-            Applied::Manifests { revision, problem } if cluster.manifests_due() == Some(revision) => {
-                let outcome =
-                    problem.map_or(ManifestsOutcome::Applied, |why| ManifestsOutcome::Failed(limits::clip(&why)));
-                if let Some(manifests) = cluster.manifests.as_mut().filter(|manifests| manifests.outcome != outcome) {
-                    // The error may differ between attempts. Keep the time of the first failure.
-                    if discriminant(&manifests.outcome) != discriminant(&outcome) {
-                        manifests.since_ms = context.now_ms;
-                    }
-                    manifests.outcome = outcome;
-                    // The advice for a node without a network plugin depends on the outcome.
-                    state.touch_cluster(&id);
-                }
-            }
-            Applied::Manifests { .. } => {}
         }
         Ok(())
     }
@@ -344,49 +317,4 @@ pub(super) fn check_bounds(credentials: &Credentials) -> Result<(), Refusal> {
         return Err(Refusal::invalid("kubeconfig", msg::kubeconfig_too_large()));
     }
     Ok(())
-}
-
-/// Replaces a cluster's manifests. They are applied once the cluster is up.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct SetManifests {
-    /// The cluster.
-    pub cluster: ClusterId,
-    /// The names of the manifest files. An empty list makes Muster stop applying manifests to the
-    /// cluster.
-    pub files: Vec<String>,
-    /// The number of objects in the files.
-    pub objects: u32,
-    /// The images that the objects run on every node.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub images: Vec<String>,
-    /// The encrypted Kubernetes objects from the manifest files. The revision of this secret must
-    /// be one higher than that of the cluster's current manifests.
-    pub secret: SealedSecret,
-}
-
-impl SetManifests {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { cluster: id, files, objects, images, secret } = self;
-        let cluster = state.cluster(&id)?;
-        let now = cluster.manifests.as_ref().map_or(0, |manifests| manifests.secret.revision);
-        if secret.revision != now + 1 {
-            let name = cluster.spec.name.clone();
-            return Err(Refusal::Changed { kind: msg::kind_manifests(), name, now });
-        }
-        state.check_sealed([&secret])?;
-        let exceeds = |all: &[String], count, bytes| all.len() > count || all.iter().any(|it| it.len() > bytes);
-        if exceeds(&files, limits::MANIFEST_FILES_MAX, limits::CLAIM_MAX)
-            || exceeds(&images, limits::MANIFEST_IMAGES_MAX, limits::IMAGE_BYTES_MAX)
-        {
-            return Err(Refusal::invalid("spec.manifests", msg::manifests_too_large()));
-        }
-        let text = msg::manifests_changed(&objects, &files.len());
-        let manifests =
-            Manifests { files, objects, images, secret, outcome: ManifestsOutcome::Waiting, since_ms: context.now_ms };
-        state.cluster_mut(&id)?.manifests = Some(manifests);
-        state.event(false, Reason::ClusterConfigured, text, Some(id.clone()), None);
-        state.touch_cluster(&id);
-        Ok(())
-    }
 }

@@ -17,9 +17,6 @@ messages! {
     kind_credentials() = "credentials of cluster";
     credentials_replaced() = "the cluster's API credentials were replaced";
     kubeconfig_too_large() = "is too large for a kubeconfig with one server and one user";
-    kind_manifests() = "manifests of cluster";
-    manifests_too_large() = "has too many files, or a file name that is too long";
-    manifests_changed(objects, files) = "the cluster's manifests changed: {objects} objects in {files} files";
     cluster_updated(name, revision) = "cluster {name} is at revision {revision}";
     pool_not_empty(pool, name) = "pool {pool:?} still has node {name}; remove the node first";
     pool_role_in_use(pool, name, role) =

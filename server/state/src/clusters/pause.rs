@@ -80,8 +80,8 @@ impl Cluster {
         self.maintenance.safety_pauses.contains(&reason)
     }
 
-    /// Checks whether the cluster's spec and manifests may be older than what a user last applied.
-    /// If so, Muster also delays pending changes to labels, taints and manifests.
+    /// Checks whether the cluster's spec and add-ons may be older than what a user last applied.
+    /// If so, Muster also delays pending changes to labels, taints and add-ons.
     pub fn may_be_outdated(&self) -> bool {
         self.is_paused_for(PauseReason::Restored) || self.is_paused_for(PauseReason::RolledBack)
     }
@@ -128,7 +128,10 @@ impl State {
             for renewal in self.clusters.get_mut(&id).into_iter().flat_map(|cluster| cluster.renewals.values_mut()) {
                 (renewal.requested, renewal.forced_until_ms) = (false, 0);
             }
-            self.clusters.get_mut(&id).into_iter().for_each(|cluster| cluster.etcd_data.forget_cluster_id());
+            if let Some(cluster) = self.clusters.get_mut(&id) {
+                cluster.etcd_data.forget_cluster_id();
+                cluster.distrust_addons(self.now_ms);
+            }
             // The restore may have finished since, and its next stage would stop a live cluster.
             if self.clusters.get(&id).and_then(|it| it.restore.as_ref()).is_some_and(Restore::is_running) {
                 self.enter_restore_stage(&id, RestoreStage::Aborted, reason.cause());

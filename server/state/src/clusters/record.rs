@@ -2,7 +2,6 @@
 
 pub mod api_access;
 pub mod condition;
-pub mod manifests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +9,7 @@ use muster_cluster::{ClusterSpec, LockKind};
 use serde::{Deserialize, Serialize};
 
 use crate::maintenance;
-use crate::record::{ClusterHealth, EtcdView, LinkStatus, Manifests, SealedSecret, Snapshots};
+use crate::record::{Addon, ClusterHealth, EtcdView, LinkStatus, SealedSecret, Snapshots};
 use crate::{ClusterId, NodeId, NodeName, TokenId};
 
 /// Whether a cluster and its PKI were created by Muster or imported.
@@ -122,9 +121,12 @@ pub struct Cluster {
     /// The reason why no new control-plane node can join. Empty if one can. Existing control-plane
     /// nodes can be adopted in either case.
     pub workers_only: String,
-    /// The objects that Muster applies to the cluster. Read them with [`Cluster::manifests`].
+    /// The add-ons, in the order in which they are applied.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub manifests: Option<Manifests>,
+    pub addons: Vec<Addon>,
+    /// The number of changes to `addons`.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub addons_revision: u64,
     /// Whether Muster has created the role bindings for users' certificates. If they are deleted,
     /// Muster recreates them only at an administrator's request.
     #[serde(default, skip_serializing_if = "crate::is_default")]

@@ -15,7 +15,7 @@ use crate::{
     Change, ClusterId, PauseReason, Reason, Refusal, State,
     maintenance::record::Restored,
     message::{Message, msg},
-    record::{Cluster, Condition, ManifestsOutcome, SnapshotContent},
+    record::{Cluster, Condition, SnapshotContent},
     state::Context,
 };
 
@@ -263,10 +263,10 @@ impl AcceptEtcdData {
         }
         state.event(true, Reason::MaintenanceResumed, msg::data_accepted(), Some(id.clone()), None);
         state.reset_etcd_data(&id);
-        // The accepted data may predate Muster's settings, manifests and cordons.
+        // The accepted data may predate Muster's settings, add-ons and cordons.
         let cluster = state.cluster_mut(&id)?;
         (cluster.etcd_data.accepted_ms, cluster.drift.settings.changed_ms) = (now_ms, now_ms);
-        cluster.manifests.iter_mut().for_each(|it| (it.outcome, it.since_ms) = (ManifestsOutcome::Waiting, now_ms));
+        cluster.recheck_addons(now_ms);
         // According to outdated records, a node that is in service may be drained.
         if !cluster.may_be_outdated() {
             state.request_cordon_check(&id, Restored::Cluster);

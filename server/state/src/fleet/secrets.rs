@@ -25,8 +25,8 @@ pub enum SecretName {
     Credentials(ClusterId),
     /// The secret part of a bootstrap token.
     BootstrapToken(ClusterId, TokenId),
-    /// The manifests of a cluster.
-    Manifests(ClusterId),
+    /// The objects of a cluster's add-on, by its name.
+    Addon(ClusterId, String),
     /// The files that Muster writes to a cluster's nodes, for one version (generation) of the
     /// cluster's configuration.
     ManagedFiles(ClusterId, u64),
@@ -52,7 +52,7 @@ impl ToMessage for SecretName {
             Self::CertificateKey(cluster) => msg::secret_certificate_key(&cluster),
             Self::Credentials(cluster) => msg::secret_credentials(&cluster),
             Self::BootstrapToken(_, token) => msg::secret_bootstrap_token(&token),
-            Self::Manifests(cluster) => msg::secret_manifests(&cluster),
+            Self::Addon(cluster, name) => msg::secret_addon(&name, &cluster),
             Self::ManagedFiles(cluster, number) => msg::secret_managed_files(&number, &cluster),
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
             Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
@@ -72,7 +72,8 @@ impl State {
             let keys = keys.map(move |(name, secret)| (SecretName::ClusterKey(id(), name.clone()), secret));
             let credentials = cluster.credentials.iter();
             let credentials = credentials.map(move |given| (SecretName::Credentials(id()), &given.secret));
-            let manifests = cluster.manifests.iter().map(move |given| (SecretName::Manifests(id()), &given.secret));
+            let addons =
+                cluster.addons.iter().map(move |it| (SecretName::Addon(id(), it.name.clone()), &it.content.secret));
             let own = [
                 (SecretName::CertificateKey(id()), &cluster.certificate_key),
                 (SecretName::FileHashKey(id()), &cluster.file_hash_key),
@@ -86,7 +87,7 @@ impl State {
             let files = cluster.configuration.generations();
             let files =
                 files.filter_map(move |it| Some((SecretName::ManagedFiles(id(), it.number), it.files.as_ref()?)));
-            keys.chain(own).chain(credentials).chain(manifests).chain(files).chain(snapshots)
+            keys.chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -117,7 +118,10 @@ impl State {
             SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
             SecretName::FileHashKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.file_hash_key),
             SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
-            SecretName::Manifests(cluster) => Some(&mut self.clusters.get_mut(cluster)?.manifests.as_mut()?.secret),
+            SecretName::Addon(cluster, name) => {
+                let mut addons = self.clusters.get_mut(cluster)?.addons.iter_mut();
+                Some(&mut addons.find(|addon| addon.name == *name)?.content.secret)
+            }
             SecretName::ManagedFiles(cluster, number) => {
                 self.clusters.get_mut(cluster)?.configuration.generation_mut(*number)?.files.as_mut()
             }

@@ -3,6 +3,8 @@
 use crate::message::messages;
 
 messages! {
+    importing_images(node) = "waiting for {node} to import the images of its bundle";
+    images_not_imported(node, why) = "{node} has not imported the images of its bundle: {why}";
     install_action_not_allowed() = "is outdated, or is not what the machine needs now";
     installing_os() = "installing the operating system";
     installing_software() = "installing the container runtime and Kubernetes";

@@ -316,7 +316,7 @@ fn apply_server_finding(findings: &mut Vec<Finding>, problem: &str) -> bool {
 }
 
 /// Authorises and audits one client certificate for the kubelet of a node that is starting its
-/// join. A voter unseals the cluster's CA key only after this command is committed. Replies with
+/// join, or that has the job `reissue-kubelet-certificate`. A voter unseals the cluster's CA key only after this command is committed. Replies with
 /// the node's name, from which the voter builds the subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -338,12 +338,17 @@ pub struct IssueKubeletCertificate {
 impl IssueKubeletCertificate {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<NodeName, Refusal> {
         let node = state.node(&self.node)?;
-        let wrong = |problem: Message| Refusal::WrongPhase { phase: node.phase, problem };
         node.check_unlocked()?;
-        let name = node.placement().ok_or_else(|| wrong(msg::node_not_approved()))?.name.clone();
+        let unapproved = || Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() };
+        let name = node.placement().ok_or_else(unapproved)?.name.clone();
         if !node.owns_key(&self.identity_key) {
             return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
+        if state.authorise_kubelet_repair(&self.node, self.identity_key)? {
+            return Ok(name);
+        }
+        let node = state.node(&self.node)?;
+        let wrong = |problem: Message| Refusal::WrongPhase { phase: node.phase, problem };
         let step = node.current_step().filter(|step| step.kind.begins_join() && step.is_open());
         if node.attempt != self.attempt || !step.is_some_and(|step| state.is_due(node, step)) {
             return Err(wrong(msg::not_at_first_step()));

@@ -1,7 +1,5 @@
 //! Turns the planner's moves into the commands that the leader proposes, with their job inputs.
 
-use std::collections::BTreeSet;
-
 use muster_cluster::{
     job::{JobArgument, UndrainedReboot},
     maintenance::upgrade::Target,
@@ -72,10 +70,6 @@ impl State {
     /// latest rollout, even if that rollout was cancelled.
     fn target(&self, cluster: &Cluster, node: &Node, kind: JobKind, now_ms: u64) -> Option<Target> {
         let upgrade = cluster.maintenance.rollout.as_ref()?;
-        let fields = &cluster.spec.kubeadm;
-        let sections = node.is_control_plane().then_some(&fields.init).into_iter().chain([&fields.join]);
-        let ignored = sections.filter_map(|it| it["nodeRegistration"]["ignorePreflightErrors"].as_array()).flatten();
-        let ignored: BTreeSet<&str> = ignored.filter_map(|check| check.as_str()).collect();
         let is_first = matches!(kind, JobKind::UpgradeEtcd | JobKind::UpdateControlPlane)
             && !self.control_planes(&cluster.id).any(|other| other.has_done(upgrade, kind));
         let etcd_step = EtcdStep::before(upgrade.version()).filter(|_| !upgrade.old_members.is_empty());
@@ -96,7 +90,7 @@ impl State {
             first: is_first,
             patches: cluster.patches_of(node),
             imported: cluster.origin != Origin::Created,
-            ignored_checks: ignored.into_iter().map(str::to_owned).collect(),
+            ignored_checks: cluster.ignored_checks(node).into_iter().map(str::to_owned).collect(),
             probe: kind == JobKind::UpdateKubelet
                 && node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.probe == Some(Probe::Passed)),
             ..self.software_target(cluster, node, upgrade.release())

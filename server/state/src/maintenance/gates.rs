@@ -1,8 +1,9 @@
 //! The health gates: checks that keep workloads available during maintenance.
 //!
 //! The *cluster gate* holds if the controller manager and the scheduler have renewed their Leases
-//! since Muster last restarted a control plane, and kube-proxy and CoreDNS have rolled out. A node
-//! in [`Step::Verifying`] also waits for its DaemonSet Pods and for its pool's health gate.
+//! since Muster last restarted a control plane, and kube-proxy and CoreDNS have rolled out. A rollout
+//! also needs the add-ons that were ready when it began. A node in [`Step::Verifying`] also waits
+//! for its DaemonSet Pods and for its pool's health gate.
 //!
 //! Evictions and control plane restarts never overlap: without a controller manager, evicted Pods
 //! are neither replaced nor removed from EndpointSlices.
@@ -67,7 +68,7 @@ impl ClusterMaintenance {
     /// counts only if it started after the rollout last changed these add-ons.
     pub(super) fn has_seen_addons_ready(&self) -> bool {
         let changed_ms = if self.stage() == Some(Stage::Publish) { self.moved_ms } else { self.stage_ms() };
-        self.gate.addons.is_none() && self.sync_started_ms >= changed_ms
+        self.gate.addons.as_ref().is_none_or(|it| it.is_of_rollout) && self.sync_started_ms >= changed_ms
     }
 }
 
@@ -172,6 +173,7 @@ impl State {
         gate.addons = found.addons.as_ref().map(|problem| AddonProblem {
             message: limits::clip(&problem.message),
             node: limits::clip_to(&problem.node, limits::CLAIM_MAX),
+            ..*problem
         });
         let Some(result) = found.leases.as_ref().filter(|_| started_ms >= gate.restarted_ms) else { return };
         gate.lease_error = result.as_ref().err().map(|why| Message::from(why.as_str())).unwrap_or_default();
@@ -248,7 +250,9 @@ impl State {
             let other = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
             other.is_some_and(|other| other.maintenance.removal.is_some())
         };
-        let addons = cluster.maintenance.gate.addons.as_ref().filter(|problem| !is_leaving(&problem.node));
+        let is_updating = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
+        let applies = |it: &&AddonProblem| !is_leaving(&it.node) && (is_updating || !it.is_of_rollout);
+        let addons = cluster.maintenance.gate.addons.as_ref().filter(applies);
         let of_addons = addons.map(|problem| problem.message.to_message());
         let of_cluster = if self.are_leases_renewed(cluster) { of_addons } else { Some(self.lease_wait(cluster)) };
         let cycle = self.nodes.get_mut(id).and_then(|node| node.maintenance.cycle.as_mut());

@@ -279,6 +279,7 @@ impl State {
             passes: if generation.is_some() { CONFIGURATION } else { UPGRADE },
             stage,
             overrides: rollout.overrides(),
+            has_unready_addon: record.gate.addons.is_some(),
             has_node_ahead: self.nodes_ahead(cluster).next().is_some(),
             etcd: match cluster.etcd_verdict() {
                 None => Etcd::Unknown,

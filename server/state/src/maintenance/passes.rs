@@ -104,3 +104,9 @@ pub const RENEWAL: Pass = Pass::new(Nodes::All, JobKind::RenewCertificates);
 
 /// The only pass of the repair of CAs that kubeadm has dropped from kubeconfigs.
 pub const CA_REPAIR: Pass = Pass::new(Nodes::All, JobKind::ReconcileControlPlane);
+
+/// The only pass of the import of a replaced bundle's images.
+pub const IMAGE_IMPORT: Pass = Pass::new(Nodes::All, JobKind::ImportImages);
+
+/// The only pass of the repair of a kubelet that has no valid client certificate.
+pub const KUBELET_REPAIR: Pass = Pass::new(Nodes::All, JobKind::ReissueKubeletCertificate);

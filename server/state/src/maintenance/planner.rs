@@ -138,7 +138,10 @@ impl<'a> Planner<'a> {
         let is_violated = |rule: Rule| match (rule, machine.is_control_plane()) {
             (Rule::Budget, true) => self.has_control_plane_cycle,
             (Rule::Exclusion, true) => self.restart == Restart::Planned,
-            (Rule::Drains, true) => view.machines.iter().any(|it| it.has(Progress::Evicting)),
+            (Rule::Drains, true) => {
+                view.machines.iter().any(|it| it.has(Progress::Evicting))
+                    || self.plan.moves.iter().any(|it| matches!(it, Move::DrainAgain(_) | Move::StartCycle(..)))
+            }
             (_, true) => false,
             (_, false) => self.pools[machine.pool].usage.violates(rule, machine.availability),
         };
@@ -170,11 +173,12 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Checks the cluster gate, and records the reason for waiting if it is closed.
-    fn passes_gate(&mut self, exemption: Exemption) -> bool {
+    /// Checks the cluster gate for work with this purpose, and records the reason for waiting if it is closed.
+    fn passes_gate(&mut self, purpose: Purpose, exemption: Exemption) -> bool {
+        let is_held = purpose == Purpose::Update && self.view.rollout.as_ref().is_some_and(|it| it.has_unready_addon);
         if self.restart != Restart::None || !(self.view.leases_renewed || exemption == Exemption::All) {
             self.wait(Wait::Leases);
-        } else if exemption == Exemption::None && !self.view.addons_ready {
+        } else if exemption == Exemption::None && (is_held || !self.view.addons_ready) {
             self.plan.sync = true;
             self.wait(Wait::Addons);
         } else {
@@ -373,7 +377,7 @@ impl<'a> Planner<'a> {
             return self.wait(Wait::ControlPlanes(at));
         } else if is_update && !is_worker && machine.exemption != Exemption::All && self.workers_go_first() {
             return self.wait(Wait::Workers(at));
-        } else if !is_urgent && !self.passes_gate(machine.exemption) {
+        } else if !is_urgent && !self.passes_gate(purpose, machine.exemption) {
             return;
         }
         self.has_control_plane_cycle |= !is_worker;

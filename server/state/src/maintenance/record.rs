@@ -99,7 +99,7 @@ pub struct ClusterGate {
     /// The error from the last attempt to read the controller manager and scheduler Leases. Empty
     /// if it succeeded.
     pub lease_error: Message,
-    /// The problem with kube-proxy or CoreDNS that the leader's last check found, if any.
+    /// The problem with an add-on that the leader's last check found, if any.
     pub addons: Option<AddonProblem>,
 }
 
@@ -214,6 +214,9 @@ pub struct Rollout {
     pub ended_ms: u64,
     /// Whether a user cancelled the upgrade.
     pub cancelled: bool,
+    /// The names of the managed add-ons that were ready when the rollout began.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub addons: Vec<String>,
     /// The permission to change the encryption keys of the next control plane, until its job uses it.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub key_clearance: Option<KeyClearance>,

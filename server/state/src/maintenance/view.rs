@@ -51,6 +51,8 @@ pub struct RolloutView {
     pub stage: Stage,
     /// The rollout's overrides of the disruption policy.
     pub overrides: &'static [Override],
+    /// Whether an add-on that was ready when the rollout began was last seen not to be.
+    pub has_unready_addon: bool,
     /// Whether a node runs a later configuration than the records know, which stops the rollout.
     pub has_node_ahead: bool,
     /// Whether the rollout is about to switch nodes to a virtual IP that is not configured on all
@@ -341,7 +343,7 @@ pub enum Wait {
     /// A control plane is restarting, or the controller manager or the scheduler has not renewed
     /// its Lease since the last restart.
     Leases,
-    /// Muster has not yet confirmed that kube-proxy and CoreDNS are ready.
+    /// Muster has not yet confirmed that the add-ons are ready.
     Addons,
     /// The cluster's only control-plane node must wait until the kubelets of all workers are
     /// updated.

@@ -20,7 +20,6 @@ messages! {
     detail(subject, detail) = "{subject}: {detail}";
     concat(first, second) = "{first}{second}";
     then(first, next) = "{first}, then {next}";
-    quoted(text) = "{text:?}";
     quote(own, text) = "{}", claim::quote(&own.to_string(), &text.to_string());
     user_reason(text) = "{text}";
     invalid_value() = "is not valid";

@@ -2,6 +2,7 @@
 //! never set the phase themselves.
 
 use muster_cluster::claim;
+use muster_cluster::facts::{KUBELET_CERTIFICATE, WAS_RESET};
 
 use crate::{
     ClusterId, Phase, State,
@@ -14,7 +15,7 @@ use crate::{
 
 /// The names of the preflight findings that mean a joined machine is no longer a cluster member: it
 /// was reset, or its kubelet cannot start.
-const LOST_MEMBERSHIP_FINDINGS: [&str; 2] = ["WasReset", "KubeletCertificate"];
+const LOST_MEMBERSHIP_FINDINGS: [&str; 2] = [WAS_RESET, KUBELET_CERTIFICATE];
 
 /// Returns the event message for a node that has entered a new phase. The reason why a node was
 /// locked or denied is omitted, because a separate event reports it.

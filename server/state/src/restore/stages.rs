@@ -9,8 +9,8 @@ use crate::{
     maintenance::record::Restored,
     message::{Message, msg},
     record::{
-        Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, ManifestsOutcome, Node, RemovalStage, Restore,
-        RestoreStage, Snapshot,
+        Cluster, Job, JobInput, JobKind, JobState, Labelling, LockKind, Node, RemovalStage, Restore, RestoreStage,
+        Snapshot,
     },
 };
 
@@ -210,9 +210,7 @@ impl State {
         (cluster.maintenance.gate, cluster.maintenance.cordon_check) = Default::default();
         cluster.drift.settings.changed_ms = now_ms;
         cluster.configuration.config_map_drift.clear();
-        if let Some(manifests) = cluster.manifests.as_mut().filter(|it| it.since_ms >= snapshot.taken_ms) {
-            (manifests.outcome, manifests.since_ms) = (ManifestsOutcome::Waiting, now_ms);
-        }
+        cluster.revert_addons(snapshot.taken_ms, now_ms);
         if let Some(generation) = cluster.snapshot_generation(&snapshot).cloned() {
             cluster.configuration.roll_back(generation);
         }

@@ -27,7 +27,7 @@ impl State {
             Command::UpdateCluster(it) => cluster(&it.id) && it.rollout.iter().all(|it| cluster(&it.cluster)),
             Command::DeleteCluster(it) => cluster(&it.id),
             Command::SetCredentials(it) => cluster(&it.cluster),
-            Command::SetManifests(it) => cluster(&it.cluster),
+            Command::SetAddons(it) => cluster(&it.cluster),
             Command::RemoveEtcdMember(it) => cluster(&it.cluster),
             Command::RenewCertificates(it) => cluster(&it.cluster),
             Command::StartRollout(it) => cluster(&it.cluster),

@@ -86,12 +86,16 @@ fn next_control_plane_is_upgraded_only_after_the_leader_election_leases_have_bee
 #[test]
 fn unhealthy_addon_blocks_a_drain_unless_the_drain_is_urgent_or_the_addon_is_failing_on_that_node() {
     let mut fleet = Fleet::new();
-    fleet.addons = Some(AddonProblem { message: "kube-proxy".into(), node: String::new() });
+    fleet.addons = Some(AddonProblem { message: "kube-proxy".into(), ..AddonProblem::default() });
     fleet.world.done(upgrade(&[NEW]));
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::UpdateKubelet), fleet.waits()), (vec![], vec![Wait::Addons]));
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Drain, &id(1)) });
-    fleet.addons = Some(AddonProblem { message: "kube-proxy".into(), node: fleet.world.node(&id(5)).label() });
+    fleet.addons = Some(AddonProblem {
+        message: "kube-proxy".into(),
+        node: fleet.world.node(&id(5)).label(),
+        ..AddonProblem::default()
+    });
     fleet.run();
     assert_eq!([1, 4, 5].map(|it| fleet.step(&id(it))), [Some(Step::Held), None, Some(Step::Verifying)]);
 }
@@ -225,4 +229,19 @@ fn plan_gives_the_time_until_the_next_sync_of_a_drain() {
         fleet.world.now_ms = at_ms;
         assert_eq!(fleet.due().0, is_due);
     }
+}
+
+#[test]
+fn addon_of_the_cluster_file_holds_up_a_rollout_but_not_a_reboot() {
+    let mut fleet = Fleet::new();
+    fleet.addons = Some(AddonProblem { message: "cni".into(), is_of_rollout: true, ..AddonProblem::default() });
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::UpdateKubelet), []);
+    fleet.world.done(ask(NodeAction::Reboot, &id(4)));
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::Reboot), fleet.jobs(JobKind::UpdateKubelet)), (vec![id(4)], vec![]));
+    fleet.addons = None;
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::UpdateKubelet).len(), 5);
 }

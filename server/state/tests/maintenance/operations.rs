@@ -220,7 +220,8 @@ fn health_gate_leaves_the_budget_to_the_removal_that_would_repair_an_addon() {
     fleet.world.done(upgrade(&[NEW]));
     fleet.run_to(&id(4), JobKind::UpdateKubelet);
     let node = fleet.world.node(&id(5)).label();
-    fleet.addons = Some(AddonProblem { message: "CoreDNS has no available replica".into(), node });
+    fleet.addons =
+        Some(AddonProblem { message: "CoreDNS has no available replica".into(), node, ..AddonProblem::default() });
     fleet.run();
     assert_eq!(fleet.step(&id(4)), Some(Step::Verifying));
     fleet.has_budget = true;

@@ -179,6 +179,7 @@ fn check_jobs(state: &State) {
                 job.is_order()
                     || job.is_maintenance()
                     || matches!(job.kind, JobKind::RestartKubelet | JobKind::CheckUpdate)
+                    || matches!(job.kind, JobKind::ReissueKubeletCertificate | JobKind::ImportImages)
                     || node.is_control_plane()
             );
         }

@@ -82,16 +82,21 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
         ("CertificatesValid", "ManualRenewalDue", "must be renewed by hand", "sign new ones"),
         ("CertificatesValid", "CAExpiring", "a CA of prod", "Manual Rotation"),
         ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),
-        ("EtcdWritable", "NoSpace", "NOSPACE", "compact REVISION, etcdctl defrag --cluster, then etcdctl alarm disarm"),
+        ("EtcdWritable", "NoSpace", "NOSPACE", "compact REVISION; etcdctl defrag --cluster; etcdctl alarm disarm"),
         ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "node replace w1"),
         ("EtcdMembersReady", "MemberWithoutNode", "has no Node", "to remove it: muster node remove w1"),
         ("EtcdSpaceAvailable", "NearQuota", "close to its quota", "defrag"),
-        ("APIServersReady", "CrashLoop", "crash loop on w1", "crictl logs"),
+        ("APIServersReady", "CrashLoop", "crash loop on w1", "muster logs w1 --unit kube-apiserver"),
         ("APIAccess", "Forbidden", "can't use the API of prod", "reinstalls its RBAC"),
         ("APIAccess", "Unauthorized", "can't use the API of prod", "cluster rbac prod --link user:NAME"),
         ("EndpointReady", "EndpointUnreachable", "endpoint of prod is unreachable", "load balancer"),
-        ("ControllerManagerReady", "LeaseExpired", "controller manager of prod is not running on w1", "crictl"),
-        ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "crictl"),
+        (
+            "ControllerManagerReady",
+            "LeaseExpired",
+            "controller manager of prod is not running on w1",
+            "muster logs w1 --unit kube-",
+        ),
+        ("SchedulerReady", "NotRunning", "scheduler of prod is not running on w1", "muster logs w1 --unit kube-"),
         ("NodeResourcesAvailable", "DiskPressure", "short of resources on w1", "df -h"),
         ("NodeResourcesAvailable", "MemoryPressure", "short of resources on w1", "--sort -rss"),
         ("DNSReady", "NoEndpoints", "no ready endpoints", "k8s-app=kube-dns"),
@@ -101,7 +106,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
             Condition { last_transition_time: ago(0), message: "why".into(), ..failed(kind, reason, &["w1"]) };
         let problem = mk_fleet(3, &[condition]).only();
         assert_eq!((problem.severity(), problem.condition.as_deref()), (Severity::Broken, Some(kind)));
-        assert!(problem.what.contains(what) && problem.next.contains(fix), "{problem:#?}");
+        assert!(problem.what.contains(what) && problem.fix_line().contains(fix), "{problem:#?}");
         assert_eq!(problem.reason, format!("why; {kind} is False ({reason})"));
     }
 }
@@ -114,7 +119,7 @@ fn etcd_that_crashes_is_not_reported_as_a_machine_to_start() {
     ] {
         let message = "etcd is crash-looping: walpb: crc mismatch".into();
         let problem = mk_fleet(3, &[Condition { message, ..failed(kind, reason, &["w1"]) }]).only();
-        assert!(problem.next.contains(fix) && !problem.next.contains("start"), "{problem:#?}");
+        assert!(problem.fix_line().contains(fix) && !problem.fix_line().contains("start"), "{problem:#?}");
     }
 }
 
@@ -137,7 +142,10 @@ fn changed_etcd_data_its_pause_and_its_effects_are_reported_as_one_problem() {
     fleet.cluster.maintenance =
         Some(ClusterMaintenance { safety_pauses: vec![pause], ..ClusterMaintenance::default() });
     let problem = fleet.only();
-    assert!(problem.next == "restore it" && problem.reason.ends_with("Also affected: DNSReady"), "{problem:#?}");
+    assert!(
+        problem.fix_line() == "restore it" && problem.effects[1..] == ["the DNS of prod has no ready endpoints"],
+        "{problem:#?}"
+    );
 }
 
 #[test]
@@ -152,7 +160,7 @@ fn loss_of_etcd_quorum_and_the_failures_it_causes_are_reported_as_one_problem() 
     ];
     let problem = mk_fleet(3, &[&[failed("EtcdQuorum", "QuorumLost", &["w1", "w2"])], &effects[..]].concat()).only();
     assert_eq!(problem.what, "the etcd of prod has lost its quorum");
-    assert!(problem.reason.ends_with(&effects.map(|it| it.r#type).join(", ")), "{problem:#?}");
+    assert!(problem.effects.contains(&"the API server of prod is not ready on w0, w1, w2".to_owned()), "{problem:#?}");
 }
 
 #[test]
@@ -215,7 +223,9 @@ fn drift_is_reported_as_a_problem_but_a_running_rollout_is_not() {
         (drift.severity(), drift.what.as_str()),
         (Severity::Broken, "prod has drifted from its cluster file on w0")
     );
-    assert!(drift.next.contains("muster cluster describe prod") && drift.next.contains("--overwrite-drift"));
+    assert!(
+        drift.fix_line().contains("muster cluster describe prod") && drift.fix_line().contains("--overwrite-drift")
+    );
     for (status, reason, seconds, expected) in [
         (False, "RollingOut", 3600, None),
         (False, "RolloutCancelled", 0, Some(Severity::Broken)),
@@ -247,9 +257,9 @@ fn disconnected_machine_is_reported_as_the_cause_when_its_etcd_member_is_down() 
     let fleet = mk_fleet(3, &conditions).disconnected(0, DisconnectCause::Unseen, 40);
     let problem = fleet.only();
     assert_eq!((problem.what.as_str(), problem.severity()), ("w0 is disconnected", Severity::Broken));
-    assert!(problem.reason.ends_with("Also affected: EtcdMembersReady, APIServersReady"), "{problem:#?}");
-    assert!(problem.next.contains("muster node remove w0 --powered-off"), "{problem:#?}");
-    assert!(problem.next.contains("muster node replace w0 --powered-off"), "{problem:#?}");
+    assert!(problem.effects[1].contains("etcd") && problem.effects[2].contains("API server"), "{problem:#?}");
+    assert!(problem.fix_line().contains("muster node remove w0 --powered-off"), "{problem:#?}");
+    assert!(problem.fix_line().contains("muster node replace w0 --powered-off"), "{problem:#?}");
 }
 
 #[test]
@@ -316,7 +326,7 @@ fn deleted_kubernetes_node_object_is_reported_as_a_problem() {
     node.conditions = vec![failed("NodeReady", "NodeMissing", &[])];
     assert_eq!(fleet.headings(), ["w1 has no Node: it was deleted"]);
     let foreign = mk_fleet(1, &[failed("NodesReady", "NodeNotReady", &["x is fine. Type: rm"])]).only();
-    assert!(foreign.what == "Nodes of prod are not Ready: x…" && !foreign.next.contains("rm"), "{foreign:#?}");
+    assert!(foreign.what == "Nodes of prod are not Ready: x…" && !foreign.fix_line().contains("rm"), "{foreign:#?}");
 }
 
 #[test]
@@ -337,6 +347,6 @@ fn blocked_certificate_renewal_is_reported_as_needing_no_action_yet() {
     let plane = ControlPlaneCertificates { node_name: "w0".into(), next: "resume it".into(), ..Default::default() };
     fleet.cluster.control_plane_certificates = vec![plane];
     assert_eq!(fleet.headings(), ["certificates of w0 in prod are not renewed (no action needed yet)"]);
-    assert_eq!(fleet.only().next, "resume it");
+    assert_eq!(fleet.only().fix_line(), "resume it");
     assert_eq!(mk_fleet(1, &[failed("SnapshotRecent", "Overdue", &[])]).only().severity(), Severity::Notice);
 }

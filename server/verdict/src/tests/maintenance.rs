@@ -90,6 +90,6 @@ fn stopped_rollout_names_all_failed_nodes() {
         now: noon(),
     });
     assert_eq!(verdict.sentence, "1 problem: the rollout of prod has stopped.");
-    let Problem { reason, next, .. } = &verdict.problems[0];
+    let (reason, next) = (&verdict.problems[0].reason, verdict.problems[0].fix_line());
     assert!(reason.ends_with("w0, w1, w2, w3, w4") && next.contains("muster node retry --all"), "{reason}; {next}");
 }

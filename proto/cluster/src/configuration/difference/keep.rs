@@ -77,7 +77,7 @@ impl Difference {
             Component::KubeadmConfig => (cluster, Vec::new()),
             Component::KubeletConfig => (Section::Kubeadm("kubelet"), Vec::new()),
             Component::ProxyConfig => (Section::Kubeadm("proxy"), Vec::new()),
-            Component::Kubelet | Component::File => return None,
+            Component::Kubelet | Component::File | Component::ProxyDaemonSet | Component::DnsDeployment => return None,
         };
         Some((section, parents.into_iter().map(str::to_owned).chain(split_path(&self.name)).collect()))
     }
@@ -100,6 +100,7 @@ impl Difference {
         let is_config_map =
             matches!(self.component, Component::KubeadmConfig | Component::KubeletConfig | Component::ProxyConfig);
         match (field, &self.value) {
+            _ if self.component.is_workload() => "declare it in an add-on (docs/clusters/add-ons.md)".to_owned(),
             (None, Some(_)) if self.component == Component::File => {
                 "copy the file from the node to its source in spec.files".to_owned()
             }

@@ -1,82 +1,31 @@
 //! Decides which images a bundle holds, under which names, and from where they are pulled.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
-use std::sync::LazyLock;
 
 use muster_cluster::{ClusterSpec, release::EtcdStep};
-use muster_kubeadm::{manifests::Objects, version::KubernetesVersion};
-use regex::Regex;
+use muster_kubeadm::{addons::image::Reference, version::KubernetesVersion};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use super::{Args, cache, failed, releases};
-use crate::cluster::{gitops::Input, manifests};
+use crate::cluster::{
+    addons::{self, Addons},
+    gitops::Input,
+};
+use crate::command::pin::read_file;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 
-const DEFAULT_REGISTRY: &str = "docker.io";
 const ETCD: &str = "etcd";
 const CONTROL_PLANE_COMPONENTS: [&str; 4] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", ETCD];
 
-/// An image reference, displayed as the name under which containerd looks it up.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Reference {
-    registry: String,
-    path: String,
-    /// `:TAG` or `@DIGEST`.
-    suffix: String,
-}
-
-impl Reference {
-    /// Parses a reference as containerd does: it adds Docker Hub's defaults, and ignores a tag that
-    /// precedes a digest.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
-        static FORM: LazyLock<Regex> = LazyLock::new(|| {
-            let registry = r"localhost|[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)+|[A-Za-z0-9.-]+:[0-9]+";
-            let rest = r"([a-z0-9][a-z0-9._/-]*)(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?(@sha256:[0-9a-f]{64})?";
-            Regex::new(&format!("^(?:({registry})/)?{rest}$")).expect("the pattern is constant and covered by a test")
-        });
-        let invalid = || format!("{text:?} is not an image reference such as registry.example.org/name:1.2");
-        let parts = FORM.captures(text).ok_or_else(invalid)?;
-        let part = |number| parts.get(number).map(|part| part.as_str());
-        let registry = part(1).filter(|it| *it != "index.docker.io").unwrap_or(DEFAULT_REGISTRY);
-        let prefix = if registry == DEFAULT_REGISTRY && !parts[2].contains('/') { "library/" } else { "" };
-        let suffix = part(4).or(part(3)).unwrap_or(":latest").to_owned();
-        Ok(Self { registry: registry.to_owned(), path: format!("{prefix}{}", &parts[2]), suffix })
-    }
-
-    /// Returns the digest, if the reference has one, such as `sha256:…`.
-    pub(super) fn digest(&self) -> Option<&str> {
-        self.suffix.strip_prefix('@')
-    }
-
-    /// Returns the last component of the name, such as `etcd`.
-    pub(super) fn component(&self) -> &str {
-        self.path.rsplit('/').next().unwrap_or_default()
-    }
-
-    /// Returns from where the image is pulled. A mirror of its registry takes precedence over a mirror
-    /// of all registries.
-    pub(super) fn source(&self, mirrors: &[RegistryMirror]) -> Source {
-        let of = |registry| mirrors.iter().find(|mirror| mirror.registry.as_deref() == registry);
-        let mirror = of(Some(self.registry.as_str())).or_else(|| of(None));
-        let repository = format!("docker://{}/{}", mirror.map_or(&self.registry, |it| &it.location), self.path);
-        let image = format!("{repository}{}", self.suffix);
-        Source { repository, image, is_plain_http: mirror.is_some_and(|mirror| mirror.is_plain_http) }
-    }
-}
-
-impl fmt::Display for Reference {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}/{}{}", self.registry, self.path, self.suffix)
-    }
-}
+/// The size limit of a list of images, in bytes.
+const LIST_BYTES_MAX: u64 = 1024 * 1024;
 
 /// The location of an image, in skopeo's notation.
 pub(super) struct Source {
@@ -84,6 +33,18 @@ pub(super) struct Source {
     /// The repository with the tag or digest.
     pub(super) image: String,
     pub(super) is_plain_http: bool,
+}
+
+impl Source {
+    /// Returns from where `image` is pulled. A mirror of its registry takes precedence over a mirror
+    /// of all registries.
+    pub(super) fn of(image: &Reference, mirrors: &[RegistryMirror]) -> Self {
+        let of = |registry| mirrors.iter().find(|mirror| mirror.registry.as_deref() == registry);
+        let mirror = of(Some(image.registry.as_str())).or_else(|| of(None));
+        let repository = format!("docker://{}/{}", mirror.map_or(&image.registry, |it| &it.location), image.path);
+        let image = format!("{repository}{}", image.suffix);
+        Self { repository, image, is_plain_http: mirror.is_some_and(|mirror| mirror.is_plain_http) }
+    }
 }
 
 /// The value of `--registry-mirror`.
@@ -105,29 +66,46 @@ impl RegistryMirror {
     }
 }
 
-/// Returns the cluster file's specification, or the default one, and the images of all manifests and
-/// `--image` options. Warns about containers that pull their image even if the node has it.
+/// Returns the cluster file's specification, or the default one, and the images of all add-ons, manifests
+/// and options. Warns about containers that pull their image even if the node has it, and about images
+/// that an operator may start.
 pub(super) fn read_inputs(args: &Args, console: &mut Console) -> Result<(ClusterSpec, Vec<Reference>), Failure> {
-    let (mut spec, mut files, mut images) = (ClusterSpec::default(), Vec::new(), args.image.clone());
+    let invalid = |name: &str, why: String| Failure::new(Exit::Invalid, plain(&format!("{name}: {why}")));
+    let (mut spec, mut parsed, mut images) = (ClusterSpec::default(), Vec::new(), args.image.clone());
     if let Some(path) = &args.cluster_file {
         let input = Input::read(path, &args.dirs, true, console)?;
-        (spec, files) = (input.spec, input.manifests.unwrap_or_default().files);
+        (spec, parsed) = (input.spec, input.addons.unwrap_or_default().parsed);
     }
-    for path in &args.manifest {
-        files.extend(manifests::read(Path::new(""), &[path], console)?.files);
+    for manifest in addons::of_manifests(&args.manifest) {
+        parsed.extend(Addons::read(Path::new(""), &[manifest], "", console)?.parsed);
     }
-    for file in &files {
-        let invalid = |why: String| Failure::new(Exit::Invalid, plain(&why));
-        let objects = Objects::read([(file.name.as_str(), file.content.as_str())]).map_err(invalid)?;
-        for (image, policy) in objects.images(args.arch.go_name()) {
-            let image = Reference::parse(&image).map_err(|why| invalid(format!("{}: {why}", file.name)))?;
+    for path in &args.image_list {
+        let text = muster_common::text::read(&read_file(path, LIST_BYTES_MAX, console)?).to_string();
+        for (at, line) in
+            text.lines().map(str::trim).enumerate().filter(|(_, it)| !it.is_empty() && !it.starts_with('#'))
+        {
+            images.push(Reference::parse(line).map_err(|why| invalid(&format!("{}:{}", path.display(), at + 1), why))?);
+        }
+    }
+    for addon in &parsed {
+        for (image, policy) in addon.objects.images(args.arch.go_name()) {
+            let image = Reference::parse(&image).map_err(|why| invalid(&addon.name, why))?;
             if policy.map_or(image.suffix == ":latest", |policy| policy == "Always") {
-                let name = plain(&file.name);
+                let name = plain(&addon.name);
                 console.warn(&format!(
                     "warning: {name}: {image} needs a registry at each start; set imagePullPolicy: IfNotPresent"
                 ));
             }
             images.push(image);
+        }
+    }
+    for addon in &parsed {
+        let others = addon.objects.mentioned_images().into_iter().filter(|image| !images.contains(image));
+        let others: Vec<String> = others.map(|image| image.to_string()).collect();
+        if !others.is_empty() {
+            let (name, others) = (plain(&addon.name), others.join(", "));
+            console
+                .warn(&format!("warning: {name} also names {others}; if it starts them, add them with --image-list"));
         }
     }
     Ok((spec, images))

@@ -12,11 +12,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use muster_cluster::artifact::is_sha256;
+use muster_kubeadm::addons::image::Reference;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::cache::{self, Cache};
-use super::images::{Reference, Source};
+use super::images::Source;
 use super::{Archive, Args, append, append_bytes, failed, has_digest};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
@@ -110,7 +111,7 @@ impl Image {
 /// Resolves `reference`, and copies its image for the bundle's architecture into the cache, unless it is
 /// there.
 pub(super) fn pull(reference: &Reference, args: &Args, cache: &Cache, console: &mut Console) -> Result<Image, Failure> {
-    let (source, architecture) = (reference.source(&args.registry_mirror), args.arch.go_name());
+    let (source, architecture) = (Source::of(reference, &args.registry_mirror), args.arch.go_name());
     let mut pull = || -> Result<Image, String> {
         let top = Manifest::parse(inspect(&source, &source.image)?, reference.digest())?;
         let manifest = match top.select(architecture)? {

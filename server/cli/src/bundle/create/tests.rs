@@ -111,7 +111,7 @@ fn mirror_of_one_registry_takes_precedence_over_a_mirror_of_all() {
     let args =
         parse("v1.34.3 --registry-mirror http://all:5000 --registry-mirror a.example=https://m.example/a/").unwrap();
     let source = |text, mirrors: &[RegistryMirror]| {
-        let source = reference(text).source(mirrors);
+        let source = images::Source::of(&reference(text), mirrors);
         (source.image, source.is_plain_http)
     };
     assert_eq!(source("a.example/x:1", &args.registry_mirror), ("docker://m.example/a/x:1".into(), false));

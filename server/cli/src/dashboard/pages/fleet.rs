@@ -118,7 +118,14 @@ pub(super) fn card(view: &View<'_>, problem: &Problem) -> Markup {
                 Some(_) => p { a href="/approve" { "Review their keys and approve them" } },
                 None => {
                     p { (problem.reason) }
-                    p.fix { span.quiet { "Fix: " } code { (problem.next) } }
+                    @if !problem.effects.is_empty() { p { span.quiet { "Effects: " } (problem.effects.join("; ")) } }
+                    @for (at, step) in problem.fix.iter().enumerate() {
+                        p.fix {
+                            @if at == 0 { span.quiet { "Fix: " } }
+                            (step.text)
+                            @for command in &step.commands { " " code { (command) } }
+                        }
+                    }
                 },
             }
         }

@@ -48,7 +48,7 @@ async fn cluster_page_shows_the_observed_cluster_state_with_html_escaped() {
     let fleet = pages.get("/").await.2;
     assert!(fleet.contains(r#"<a href="/cluster/prod">prod</a>"#) && fleet.contains("DNSReady=False"), "{fleet}");
     let (status, _, text) = pages.get("/cluster/prod").await;
-    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 15, "{text}");
+    assert!(status == 200 && !text.contains("<b>") && text.matches(r#"id="condition-"#).count() == 16, "{text}");
     for part in ["&lt;b&gt;none", "kube-dns", "v1.36.7", "no answer", "unhealthy", "3.6.5", "etcd/ca.crt", "2.00 KiB"] {
         assert!(text.contains(part), "{part}: {text}");
     }

@@ -60,7 +60,7 @@ async fn applying_a_spec_creates_the_cluster_or_updates_it_if_the_spec_has_chang
 async fn request_id_can_be_reused_only_for_an_identical_request() {
     let served = AdminHarness::start().await;
     let create = async |spec: ClusterSpec| {
-        let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), manifests: None };
+        let body = CreateClusterRequest { request_id: "r1".into(), spec: Some((&spec).into()), addons: None };
         served.admin.create_cluster(served.request(body)).await.map(|answer| answer.into_inner())
     };
     let first = create(spec()).await.unwrap();
@@ -69,7 +69,7 @@ async fn request_id_can_be_reused_only_for_an_identical_request() {
     other.name = "other".into();
     let refused = create(other).await.unwrap_err();
     assert_eq!((refused.code(), reason_code(&refused)), (Code::Aborted, "RequestReused"));
-    let body = CreateClusterRequest { request_id: String::new(), spec: Some((&spec()).into()), manifests: None };
+    let body = CreateClusterRequest { request_id: String::new(), spec: Some((&spec()).into()), addons: None };
     let refused = served.admin.create_cluster(served.request(body)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().starts_with("request_id: is required"), "{refused}");

@@ -97,6 +97,7 @@ impl Model {
         model.configure();
         model.start_server();
         model.world.add_etcd_key();
+        model.world.state.clusters.values_mut().for_each(|it| _ = it.keys.insert("ca.key".into(), sealed()));
         let key = crate::maintenance::generations::new_hash_key(&model.sealer, &model.world.cluster).unwrap();
         model.world.state.clusters.get_mut(&model.world.cluster).unwrap().file_hash_key = key;
         model.apply(&ClusterFile::default().with_new_key(0)).unwrap();
@@ -222,6 +223,15 @@ fn run(history: &[Op]) -> Model {
 
 const ADD_KEY: [Op; 2] = [Op::Apply(Edit::AddKey), Op::Settle];
 const REMOVE_KEY: [Op; 3] = [Op::Rewrite, Op::Apply(Edit::RemoveKey), Op::Settle];
+
+#[test]
+fn expired_kubelets_return_during_a_pause_and_after_a_restore() {
+    let expiry = [Op::ExpireKubelet(WORKER), Op::ExpireKubelet(0), Op::Settle];
+    for before in [&[Op::Pause][..], &[Op::Snapshot, Op::Settle, Op::RestoreCluster(0), Op::Tick(3)]] {
+        let model = run(&[before, &expiry].concat());
+        assert!(model.members().all(Machine::is_ready), "{}", model.describe());
+    }
+}
 
 #[test]
 fn key_rotation_completes() {

@@ -25,7 +25,7 @@ messages! {
     secret_certificate_key(cluster) = "certificate key of cluster {cluster}";
     secret_credentials(cluster) = "credentials for the API of cluster {cluster}";
     secret_bootstrap_token(token) = "bootstrap token {token}";
-    secret_manifests(cluster) = "manifests of cluster {cluster}";
+    secret_addon(name, cluster) = "add-on {name} of cluster {cluster}";
     secret_snapshot_key(id, cluster) = "key of snapshot {id} of cluster {cluster}";
     data_key_gone(epoch) = "data key {epoch} no longer exists; try again";
 }

@@ -365,6 +365,7 @@ impl State {
             uncordon: at(Step::Uncordoning).map(|(node, _)| node.label()).collect(),
             verify: at(Step::Verifying).map(check).collect(),
             reads_leases: !cluster.maintenance.gate.leases.is_empty(),
+            workloads: cluster.gating_addons().flat_map(|addon| addon.content.workloads.clone()).collect(),
         }
     }
 }

@@ -121,6 +121,12 @@ impl StartRollout {
             None => msg::configuration_rollout_started(&last_generation),
         };
         let number = state.last_event + 1;
+        let ready = state.clusters.get(&id).into_iter().flat_map(|cluster| {
+            cluster
+                .addons
+                .iter()
+                .filter(|it| it.is_managed() && cluster.addon_phase(it) == crate::record::AddonPhase::Ready)
+        });
         let rollout = Rollout {
             from: claim::word(&from),
             generations,
@@ -137,6 +143,7 @@ impl StartRollout {
             began_ms: now_ms,
             ended_ms: 0,
             cancelled: false,
+            addons: ready.map(|addon| addon.name.clone()).collect(),
             key_clearance: None,
         };
         if let Some(cluster) = state.clusters.get_mut(&id) {

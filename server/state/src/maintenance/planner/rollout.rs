@@ -77,7 +77,7 @@ impl<'a> Planner<'a> {
                 Verdict::Repeat(stage) => return Some(Next::Move(Move::EnterStage(stage))),
             }
         }
-        self.passes_gate(Exemption::None).then_some(Next::Move(Move::EndRun))
+        self.passes_gate(Purpose::Update, Exemption::None).then_some(Next::Move(Move::EndRun))
     }
 
     fn pending(&self, pass: &Pass) -> impl Iterator<Item = (usize, &'a Machine)> + use<'a> {

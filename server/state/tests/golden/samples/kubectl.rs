@@ -1,17 +1,19 @@
-//! Samples for manifests and cluster client certificates.
+//! Samples for add-ons and cluster client certificates.
 
 use muster_state::{
     CommandEnvelope, Digest, NodeName, Reply, SecretName,
-    command::{Applied, IssueKubeletCertificate, ResealSecrets},
+    command::{Applied, CheckImages, IssueKubeletCertificate, ResealSecrets},
+    record::AddonPhase,
 };
 
 use super::{plain, rotating};
-use crate::kubectl::{ann, applied, certificate, manifests};
+use crate::addons;
+use crate::kubectl::{ann, applied, certificate};
 use crate::world::{DAY_MS, START_MS, World};
 
 pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
-    let failed = applied(Applied::Manifests { revision: 1, problem: Some("403".into()) });
-    let resealed = rotating::resealed(SecretName::Manifests("c1".into()));
+    let failed = addons::applied(1, AddonPhase::Failed);
+    let resealed = rotating::resealed(SecretName::Addon("c1".into(), "cni".into()));
     let kubelet = IssueKubeletCertificate {
         node: "01node".into(),
         attempt: 1,
@@ -22,27 +24,30 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     };
     vec![
         ("IssueKubeletCertificate", plain(kubelet)),
-        ("SetManifests", plain(manifests(2))),
-        ("RecordApplied-manifests", plain(failed)),
+        ("SetAddons", plain(addons::set(addons::content(2)))),
+        ("CheckImages", plain(CheckImages { cluster: "c1".into(), images: vec!["a.example/b:1".into()] })),
+        ("RecordAddon", plain(failed)),
         ("RecordApplied-rbac", plain(applied(Applied::Rbac))),
         ("RecordApplied-bindings", plain(applied(Applied::UserBindings))),
         ("ReleaseClusterCertificate", plain(certificate(START_MS + DAY_MS))),
-        ("ResealSecrets-manifests", plain(ResealSecrets { secrets: vec![resealed] })),
+        ("ResealSecrets-addon", plain(ResealSecrets { secrets: vec![resealed] })),
     ]
 }
 
 pub(super) fn replies() -> Vec<(&'static str, Reply)> {
     vec![
         ("IssueKubeletCertificate", Reply::IssueKubeletCertificate(NodeName::parse("w1").unwrap())),
-        ("SetManifests", Reply::SetManifests(())),
+        ("SetAddons", Reply::SetAddons(())),
+        ("RecordAddon", Reply::RecordAddon(())),
+        ("CheckImages", Reply::CheckImages((1, 1))),
         ("RecordApplied", Reply::RecordApplied(())),
         ("ReleaseClusterCertificate", Reply::ReleaseClusterCertificate(())),
     ]
 }
 
-/// Adds manifests to a cluster and issues a client certificate for it to a user.
+/// Adds an add-on to a cluster and issues a client certificate for it to a user.
 pub(super) fn add_to(world: &mut World) {
-    world.done(manifests(1));
+    world.done(addons::set(addons::content(1)));
     world.done(ann());
     world.done(certificate(START_MS + DAY_MS));
 }

@@ -34,7 +34,13 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let options = DrainOptions { force: Some(true), timeout: Some(Seconds(600)), ..DrainOptions::default() };
     let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_sync: true };
     let check = NodeCheck { name: "cp3".into(), daemons: vec![Default::default()], ..NodeCheck::default() };
-    let sync = Drain { drain: vec![node], uncordon: vec!["cp2".into()], verify: vec![check], reads_leases: true };
+    let sync = Drain {
+        drain: vec![node],
+        uncordon: vec!["cp2".into()],
+        verify: vec![check],
+        reads_leases: true,
+        workloads: Default::default(),
+    };
     let drain = |result| plain(RecordDrain { cluster: "c1".into(), sync: sync.clone(), started_ms: START_MS, result });
     let drained = Drained { nodes: vec![PodsLeft { node: "cp1".into(), ..PodsLeft::default() }], ..Drained::default() };
     let inspection = Inspection {

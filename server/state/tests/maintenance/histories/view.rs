@@ -98,6 +98,7 @@ impl Cluster {
             passes: UPGRADE,
             stage,
             overrides: &[],
+            has_unready_addon: false,
             has_node_ahead: false,
             awaits_virtual_ip: false,
             etcd: if self.etcd == Etcd::Old && self.has_etcd_step { Etcd::OldAndListed } else { self.etcd },

@@ -38,10 +38,57 @@ impl Model {
         }
     }
 
+    /// Ends the faults, and checks that every removal finishes.
+    fn finish(&mut self) -> Result<(), TestCaseError> {
+        let joined = self.fleet.world.state.nodes.values().filter(|node| node.has_joined());
+        for node in joined.map(|node| node.id.clone()).collect::<Vec<_>>() {
+            self.connect(&node);
+            drop(self.fleet.world.apply(ask(NodeAction::Retry, &node)));
+        }
+        for _ in 0..6 {
+            if !self.removing().is_empty() {
+                self.run();
+            }
+        }
+        prop_assert_eq!(self.removing(), Vec::<NodeId>::new(), "{:?}", self.fleet.waits());
+        let state = &self.fleet.world.state;
+        let names = |only_planes: bool| -> BTreeSet<String> {
+            let nodes =
+                state.nodes.values().filter(|node| node.has_joined() && (node.is_control_plane() || !only_planes));
+            nodes.map(|node| node.label()).collect()
+        };
+        prop_assert_eq!(names(true), self.voters.keys().cloned().collect::<BTreeSet<_>>());
+        prop_assert_eq!(&names(false), &self.objects);
+        prop_assert_eq!(&muster_state::State::from_snapshot(&state.to_snapshot().unwrap()).unwrap(), state);
+        Ok(())
+    }
+
     fn removing(&self) -> Vec<NodeId> {
         let nodes = self.fleet.world.state.nodes.values();
         nodes.filter(|node| node.maintenance.removal.is_some()).map(|node| node.id.clone()).collect()
     }
+}
+
+fn five_control_planes() -> Model {
+    let mut world = World::busy();
+    world.control_plane(7, "cp4");
+    world.control_plane(8, "cp5");
+    Model::from_world(world)
+}
+
+/// Replays a random history. The model fails if the state refuses a planned move.
+#[test]
+fn plan_that_resumes_a_drain_does_not_also_reboot_a_control_plane() {
+    const CHOICES: &str = "\
+041eb54c0b4e5e841850fb0cd08c59a5521b1ade711a8ecfdd7d0b1fe1885d2e113c70a0ca0b93f178810e04b5ef0549c2e9dafc7cdb\
+b7e3448f8df4592b4fef1d870923c6a1a8f4b9d63f267e86ed7b8ab2eaade63f3dd0c4313e367fb74be81cd2a29d91c0ea832ce1c757\
+b9d30db13aeb26df7442ea27af836ad46ddf4297cda8b1d93cde3844e935a49999bb436d352dce068c5654b0ffb00659cd8250ccec19\
+107626fb08d11697b9b4fafb60c19c10a155b259db077a60d68c5770effe61ea83815d4c36823dc7da1c3e322f90175cfb8d3edd79b4\
+b92c7510fa6ab35f45b14a1e9b11fa9b2172777390c57a18cd528885ae21c02bbb2155205624e4a0fa0899079acd619b573cef21ff32";
+    let mut model = five_control_planes();
+    let byte = |at: usize| u8::from_str_radix(&CHOICES[at..at + 2], 16).unwrap();
+    (0..CHOICES.len()).step_by(6).for_each(|at| model.disturb([byte(at), byte(at + 2), byte(at + 4)]));
+    model.finish().unwrap();
 }
 
 proptest! {
@@ -52,29 +99,8 @@ proptest! {
     fn random_faults_never_make_a_removal_unsafe_or_keep_it_from_finishing(
         choices in prop::collection::vec(any::<[u8; 3]>(), 20..200),
     ) {
-        let mut world = World::busy();
-        world.control_plane(7, "cp4");
-        world.control_plane(8, "cp5");
-        let mut model = Model::from_world(world);
+        let mut model = five_control_planes();
         choices.into_iter().for_each(|choice| model.disturb(choice));
-        let joined = model.fleet.world.state.nodes.values().filter(|node| node.has_joined());
-        for node in joined.map(|node| node.id.clone()).collect::<Vec<_>>() {
-            model.connect(&node);
-            drop(model.fleet.world.apply(ask(NodeAction::Retry, &node)));
-        }
-        for _ in 0..6 {
-            if !model.removing().is_empty() {
-                model.run();
-            }
-        }
-        prop_assert_eq!(model.removing(), Vec::<NodeId>::new(), "{:?}", model.fleet.waits());
-        let state = &model.fleet.world.state;
-        let names = |only_planes: bool| -> BTreeSet<String> {
-            let nodes = state.nodes.values().filter(|node| node.has_joined() && (node.is_control_plane() || !only_planes));
-            nodes.map(|node| node.label()).collect()
-        };
-        prop_assert_eq!(names(true), model.voters.keys().cloned().collect::<BTreeSet<_>>());
-        prop_assert_eq!(&names(false), &model.objects);
-        prop_assert_eq!(&muster_state::State::from_snapshot(&state.to_snapshot().unwrap()).unwrap(), state);
+        model.finish()?;
     }
 }

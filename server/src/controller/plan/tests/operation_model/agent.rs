@@ -6,6 +6,7 @@ use muster_cluster::{
     certificates::{CertificateValidity, DAY_MS, DEFAULT_LIFETIME_MS},
     configuration::NodeConfiguration,
     drift::CA_LOST,
+    facts::KUBELET_CERTIFICATE,
     install::disk,
 };
 use muster_state::{
@@ -44,6 +45,7 @@ impl Impact {
             // Without consent, the agent writes only to an empty disk.
             K::InstallOs if matches!(job.argument(), JobArgument::OsInstall(it) if !it.wipe.is_empty()) => Self::Wipe,
             K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
+            K::ReissueKubeletCertificate | K::ImportImages => Self::None,
             kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
         }
@@ -101,6 +103,7 @@ impl Machine {
         };
         let certificate = CertificateValidity { ends_ms, life_ms: DEFAULT_LIFETIME_MS, ..Default::default() };
         let is_unready = disk.member.is_some() && !(has_quorum && self.has_api_server());
+        let expired = disk.kubelet_expired.then(|| Finding::warning(KUBELET_CERTIFICATE, "", ""));
         let ca_lost = || Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false };
         Preflight {
             api_server_version: disk.api_server_version.clone(),
@@ -111,7 +114,7 @@ impl Machine {
             encryption_keys: if has_keys { disk.content.parse_encryption().fingerprints() } else { Vec::new() },
             certificates: Vec::from_iter(disk.member.is_some().then_some(certificate)),
             unready_pods: Vec::from_iter(is_unready.then(|| "kube-apiserver".to_owned())),
-            findings: Vec::from_iter(disk.lacks_ca.then(ca_lost)),
+            findings: disk.lacks_ca.then(ca_lost).into_iter().chain(expired).collect(),
             ..software
         }
     }
@@ -236,6 +239,7 @@ impl Model {
             (JobKind::LeaveControlPlane, _) => disk.has_left = true,
             (JobKind::RenewCertificates, _) => disk.certificates = Certificates::Valid,
             (JobKind::ReconcileControlPlane, _) => disk.lacks_ca = false,
+            (JobKind::ReissueKubeletCertificate, _) => disk.kubelet_expired = false,
             (JobKind::Reboot, _) => *boots += 1,
             (JobKind::UpdateKubelet | JobKind::UpdateControlPlane, argument) => {
                 return self.update(at, job.kind, argument);

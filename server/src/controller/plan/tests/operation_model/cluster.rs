@@ -144,6 +144,7 @@ pub(super) struct Disk {
     pub(super) certificates: Certificates,
     /// Whether kubeadm has dropped a CA from its kubeconfigs.
     pub(super) lacks_ca: bool,
+    pub(super) kubelet_expired: bool,
 }
 
 #[derive(Clone)]
@@ -209,7 +210,7 @@ impl Machine {
     }
 
     pub(super) fn is_ready(&self) -> bool {
-        self.is_up() && !self.faults.contains(&Fault::NotReady)
+        self.is_up() && !self.faults.contains(&Fault::NotReady) && !self.disk.kubelet_expired
     }
 
     pub(super) fn has_api_server(&self) -> bool {

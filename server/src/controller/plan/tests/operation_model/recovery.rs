@@ -146,6 +146,7 @@ impl Model {
             (node.phase != Phase::Ready).then(|| node.phase.to_string()),
             self.world.state.renewal(node).map(|_| "renewal".to_owned()),
             (disk.certificates != Certificates::Valid).then(|| format!("{:?}", disk.certificates)),
+            disk.kubelet_expired.then(|| "its kubelet's certificate".to_owned()),
             disk.lacks_ca.then(|| "lacks a CA".to_owned()),
         ];
         work.into_iter().flatten().collect()

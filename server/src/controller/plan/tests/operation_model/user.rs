@@ -87,6 +87,8 @@ pub(super) enum Op {
     /// Ages the certificates of one control plane, or of all.
     Age(Option<usize>, Certificates),
     LoseCa(usize),
+    /// Lets the client certificate of a machine's kubelet expire.
+    ExpireKubelet(usize),
     Pause,
     Resume,
     Cancel,
@@ -154,6 +156,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Age(Some(control_plane), Certificates::Expired)],
         vec![Op::Age(None, Certificates::Expired)],
         vec![Op::LoseCa(control_plane)],
+        vec![Op::ExpireKubelet(worker)],
         vec![Op::RestoreCluster(0)],
         vec![Op::Inject(control_plane, Fault::PoweredOff), Op::RestoreCluster(0)],
         vec![Op::Pause],
@@ -220,6 +223,7 @@ impl Model {
             }
             Op::Renew(urgency) => self.renew(urgency),
             Op::Age(only, certificates) => self.age(only, certificates),
+            Op::ExpireKubelet(at) => self.machines[at].disk.kubelet_expired = self.machines[at].disk.has_joined,
             Op::LoseCa(at) => self.machines[at].disk.lacks_ca = self.machines[at].disk.has_joined,
             Op::Pause => self.control(MaintenanceAction::Pause),
             Op::Resume => self.control(MaintenanceAction::Resume),
@@ -494,7 +498,7 @@ impl Model {
             ..ArtifactFile::default()
         };
         let files = kind.file_names().iter().map(file).collect();
-        let artifact = Artifact { kind, name, architecture: "x86_64".into(), files };
+        let artifact = Artifact { kind, name, images: Vec::new(), architecture: "x86_64".into(), files };
         assert!(self.propose(AddArtifact { artifact, replace: false, server: 1 }));
     }
 

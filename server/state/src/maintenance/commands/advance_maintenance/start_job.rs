@@ -28,6 +28,10 @@ pub(super) fn apply(
         return state.start_renewal(id, &[], None).map(drop);
     } else if kind == JobKind::ReconcileControlPlane {
         return state.start_ca_repair(id);
+    } else if kind == JobKind::ReissueKubeletCertificate {
+        return state.start_kubelet_repair(id);
+    } else if kind == JobKind::ImportImages {
+        return state.start_import(id);
     } else if state.pending_operations(node).any(|operation| operation.kind.job() == Some(kind)) {
         return state.start_operation_job(id, kind);
     }

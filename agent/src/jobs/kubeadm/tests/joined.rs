@@ -1,0 +1,99 @@
+//! Tests of the checks that the agent repeats on a joined node.
+
+use std::time::SystemTime;
+
+use super::*;
+
+const JOINED: JoinProgress = JoinProgress { joined: true, begun: true };
+const FLANNEL: &str = "/etc/cni/net.d/10-flannel.conflist";
+const KUBELET: &str = "/var/lib/kubelet/config.yaml";
+const DOCKER: &str =
+    "-P FORWARD DROP\n-A FORWARD -j KUBE-FORWARD\n-A FORWARD -j DOCKER-USER\n-A FORWARD -i docker0 -j ACCEPT";
+
+/// Returns a worker that runs Flannel.
+fn mk_node() -> Arc<TestHost> {
+    let host = TestHost::new();
+    host.write("/etc/kubernetes/kubelet.conf", "");
+    host.write(KUBELET, "kind: KubeletConfiguration");
+    host.write(FLANNEL, r#"{"plugins": [{"type": "flannel"}, {"type": "portmap"}]}"#);
+    for name in ["flannel", "portmap", "bridge", "host-local"] {
+        host.write_atomic(&format!("/opt/cni/bin/{name}"), 0o755, b"").unwrap();
+    }
+    host.write_atomic("/usr/bin/iptables", 0o755, b"").unwrap();
+    host.stub("iptables -S", 0, "");
+    host.take_port(10250);
+    host
+}
+
+fn older_config(host: &TestHost, name: &str, plugin: &str) {
+    let path = format!("/etc/cni/net.d/{name}");
+    host.write(&path, &format!(r#"{{"type": "{plugin}"}}"#));
+    host.write_atomic(&format!("/opt/cni/bin/{plugin}"), 0o755, b"").unwrap();
+    fs::File::open(host.at(&path)).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+}
+
+fn swap(host: &TestHost) {
+    host.write("/proc/swaps", "Filename\n/swap file");
+}
+
+#[tokio::test]
+async fn fault_after_the_join_is_noticed_reported_and_added_to_the_error_of_a_job() {
+    type Row = (fn(&TestHost), &'static str, &'static str);
+    let rows: [Row; 10] = [
+        (
+            |host| host.remove("/opt/cni/bin/bridge").unwrap(),
+            "CniBinaries",
+            "needs bridge, which is not in /opt/cni/bin",
+        ),
+        (|host| host.write("/etc/containerd/config.toml", "bin_dir = \"/usr/lib/cni\""), "CniBinaries", "set bin_dir"),
+        (|host| older_config(host, "10-calico.conflist", "calico"), "CniLeftovers", "uses /etc/cni/net.d/10-calico"),
+        (|host| host.stub("iptables -S FORWARD", 0, DOCKER), "ForwardDrop", "iptables -P FORWARD ACCEPT"),
+        (|host| host.write("/opt/cni/bin/bridge", ""), "CniBinaries", "not executable"),
+        (|host| host.write(FLANNEL, "{"), "CniConfiguration", "not valid JSON"),
+        (|host| host.write("/proc/sys/net/ipv4/ip_forward", "0"), "Forwarding", "sysctl -w"),
+        (swap, "Swap", "/swap"),
+        (|host| host.write("/etc/fstab", "/swap none swap sw"), "SwapAtBoot", "/etc/fstab"),
+        (
+            |host| host.write("/etc/kubernetes/kubelet.conf", crate::jobs::kubeadm::kubelet_certificate::CURRENT),
+            "KubeletCertificate",
+            "missing",
+        ),
+    ];
+    for (change, check, words) in rows {
+        let host = mk_node();
+        let kubeadm = host.kubeadm(&worker());
+        assert_eq!((kubeadm.preflight(JOINED).await.findings, kubeadm.has_host_changed().await), (vec![], false));
+        change(&host);
+        assert!(kubeadm.has_host_changed().await, "{check}");
+        found(&kubeadm.preflight(JOINED).await, check, &[words]);
+        assert!(!kubeadm.has_host_changed().await, "{check}");
+        let failure = kubeadm.explain(Failure::untouched(Cause::Unknown, "x".repeat(5000))).await;
+        assert!(failure.message.contains(check) && failure.message.len() <= crate::report::MESSAGE_BYTES_MAX);
+    }
+}
+
+#[tokio::test]
+async fn working_setups_have_no_findings() {
+    let changes: [fn(&TestHost); 6] = [
+        |host| host.stub("iptables -S FORWARD", 0, &format!("{DOCKER}\n-A FORWARD -j FLANNEL-FWD")),
+        |host| {
+            host.stub("iptables -S FORWARD", 0, DOCKER);
+            host.stub("iptables -S DOCKER-USER", 0, "-N DOCKER-USER\n-A DOCKER-USER -s 10.244.0.0/16 -j ACCEPT");
+        },
+        |host| older_config(host, "00-multus.conf", "multus-shim"),
+        |host| older_config(host, "20-calico.conflist", "calico"),
+        |host| {
+            host.write("/etc/containerd/config.toml", "bin_dir = ''\nbin_dirs = [\n'/usr/lib/cni',\n'/opt/cni/bin'\n]")
+        },
+        |host| {
+            swap(host);
+            host.write(KUBELET, "failSwapOn: false");
+        },
+    ];
+    for (at, change) in changes.iter().enumerate() {
+        let host = mk_node();
+        change(&host);
+        let joined_with = Requirements { refuses_swap: true, ..worker() };
+        assert_eq!(host.kubeadm(&joined_with).preflight(JOINED).await.findings, [], "case {at}");
+    }
+}

@@ -1,0 +1,95 @@
+//! Reissues a kubelet's client certificate. A kubelet authenticates its own renewals with that
+//! certificate, so it cannot replace one that has expired or is damaged. Its agent's identity can.
+
+use muster_cluster::{JobArgument, facts::KUBELET_CERTIFICATE};
+
+use crate::{
+    Digest, NodeId, PauseReason, Refusal, State,
+    disruption::control_planes::why_unable,
+    maintenance::commands::advance_maintenance::require,
+    message::{Message, msg},
+    record::{Job, JobInput, JobKind, JobState, Node},
+};
+
+const KIND: JobKind = JobKind::ReissueKubeletCertificate;
+/// Repairs that follow each other within this many milliseconds back off, even if they succeed.
+const REPEAT_MS: u64 = 3_600_000;
+
+impl Node {
+    fn last_kubelet_repair(&self) -> Option<&Job> {
+        self.jobs.iter().rfind(|job| job.kind == KIND)
+    }
+
+    /// Checks whether the kubelet needs a certificate. A control plane that has the CA's key lists
+    /// an expired one among those that it renews itself.
+    fn lacks_kubelet_certificate(&self) -> bool {
+        self.preflight.as_ref().is_some_and(|report| {
+            report.finding(KUBELET_CERTIFICATE).is_some()
+                && report.certificates.iter().all(|it| it.name != "kubelet.conf")
+        })
+    }
+}
+
+impl State {
+    /// Returns why Muster gives this node's kubelet no new certificate now, if there is a reason.
+    fn why_kubelet_is_not_repaired(&self, node: &Node) -> Option<Message> {
+        let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else {
+            return Some(msg::node_not_approved());
+        };
+        if !cluster.issues_certificates() {
+            Some(msg::kubelet_repair_needs_ca_key())
+        } else if !node.has_joined() || node.maintenance.removal.is_some() {
+            Some(msg::kubelet_repair_needs_member())
+        } else if cluster.is_restoring() || cluster.is_paused_for(PauseReason::ClockMismatch) {
+            Some(msg::kubelet_repair_paused())
+        } else if cluster.may_be_outdated() {
+            // The records may lack a lock or a removal.
+            Some(msg::kubelet_repair_paused())
+        } else {
+            why_unable(node, KIND)
+        }
+    }
+
+    /// Describes what Muster does about a kubelet without a valid certificate.
+    pub(crate) fn kubelet_repair_status(&self, node: &Node) -> Option<Message> {
+        let failed = node.last_kubelet_repair().filter(|job| job.state == JobState::Failed);
+        let failure = || failed.map(|job| msg::kubelet_repair_failed(&job.evidence.message));
+        self.why_kubelet_is_not_repaired(node).or_else(failure).filter(|_| node.lacks_kubelet_certificate())
+    }
+
+    /// Checks whether `node` needs a new kubelet certificate, and has no backoff to wait for.
+    pub(crate) fn is_kubelet_repair_due(&self, node: &Node, now_ms: u64) -> bool {
+        node.lacks_kubelet_certificate()
+            && self.why_kubelet_is_not_repaired(node).is_none()
+            && node.last_kubelet_repair().is_none_or(|job| !job.is_open() && now_ms >= job.retry_at_ms())
+    }
+
+    /// Gives a node the job that replaces its kubelet's certificate.
+    pub(crate) fn start_kubelet_repair(&mut self, id: &NodeId) -> Result<(), Refusal> {
+        let node = self.node(id)?;
+        require(self.is_kubelet_repair_due(node, self.now_ms))?;
+        let recent = node.last_kubelet_repair().filter(|job| self.now_ms < job.finished_ms.saturating_add(REPEAT_MS));
+        let failures = recent.map_or(0, |job| job.failures.saturating_add(u32::from(job.state == JobState::Done)));
+        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
+        let endpoint = JobArgument::Text(cluster.map(|it| it.endpoint().to_owned()).unwrap_or_default());
+        let permit = self.permit(id, KIND, &[])?;
+        self.add_job(permit, |job| Job { input: JobInput::Task(endpoint), failures, ..job });
+        Ok(())
+    }
+
+    /// Authorises the one certificate of the node's open repair job, if it has such a job. Returns
+    /// whether it has.
+    pub(crate) fn authorise_kubelet_repair(&mut self, id: &NodeId, key: Digest) -> Result<bool, Refusal> {
+        let node = self.node(id)?;
+        let Some(job) = node.last_kubelet_repair().filter(|job| job.is_open()) else { return Ok(false) };
+        if let Some(problem) = self.why_kubelet_is_not_repaired(node) {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
+        } else if job.released_to.is_some() {
+            return Err(Refusal::full(msg::kubelet_certificates_per_repair(), 1));
+        }
+        let job = self.nodes.get_mut(id).and_then(|node| node.jobs.iter_mut().rfind(|job| job.kind == KIND));
+        job.into_iter().for_each(|job| job.released_to = Some(key));
+        self.changes.push(crate::Change::Node(id.clone()));
+        Ok(true)
+    }
+}

@@ -1,0 +1,85 @@
+//! Combines a machine's own findings with those that need the records of other machines.
+
+use std::collections::BTreeSet;
+
+use muster_cluster::{
+    claim,
+    facts::{Finding, KUBELET_CERTIFICATE, WAS_RESET},
+    release::minor,
+};
+
+use crate::{
+    Phase, State,
+    record::{Cluster, JobKind, JobState, Node},
+};
+
+impl Cluster {
+    /// Returns the cluster file's `ignorePreflightErrors` for `node`.
+    pub(crate) fn ignored_checks(&self, node: &Node) -> BTreeSet<&str> {
+        let fields = &self.spec.kubeadm;
+        let sections = node.is_control_plane().then_some(&fields.init).into_iter().chain([&fields.join]);
+        let ignored = sections.filter_map(|it| it["nodeRegistration"]["ignorePreflightErrors"].as_array()).flatten();
+        ignored.filter_map(|check| check.as_str()).collect()
+    }
+}
+
+impl State {
+    /// Returns every check that the node fails now. This is the only source of findings for the API,
+    /// the fleet's status and the plans of operations.
+    pub fn findings(&self, node: &Node) -> Vec<Finding> {
+        let Some(report) = &node.preflight else { return Vec::new() };
+        let mut all = report.findings.clone();
+        let cluster = node.placement().and_then(|it| self.clusters.get(&it.cluster));
+        let is_restored = node.steps.iter().any(|step| step.kind == JobKind::Restore && step.state != JobState::Done)
+            || (node.phase != Phase::Preflight && cluster.is_some_and(Cluster::is_restoring));
+        if !report.joined && is_restored {
+            // The checks would advise deleting the data that the restore has staged or moved aside.
+            all.clear();
+        } else if node.phase == Phase::Installing || (node.has_joined() && !report.joined) {
+            // The report describes the machine before its installation or its join.
+            all.retain(|finding| finding.check == WAS_RESET);
+        }
+        for finding in all.iter_mut().filter(|finding| finding.check == KUBELET_CERTIFICATE) {
+            if let Some(status) = self.kubelet_repair_status(node) {
+                finding.message = format!("its kubelet has no valid certificate; {status}");
+            }
+        }
+        let shared = self.shared_machine_id(node);
+        all.extend(shared.map(|it| Finding { check: "MachineIdShared".into(), message: it.to_string(), fatal: false }));
+        if let Some(cluster) = cluster.filter(|_| report.joined) {
+            all.extend(self.version_skew(cluster, &report.kubelet_version));
+            let fix = "fix the cause; Muster retries the import by itself";
+            all.extend(self.failed_import(node).map(|why| Finding::warning("ImageImport", &why.to_string(), fix)));
+            let ignored = cluster.ignored_checks(node);
+            all.retain(|it| it.fatal || !ignored.iter().any(|name| name.eq_ignore_ascii_case(&it.check)));
+        }
+        all
+    }
+
+    /// Returns the warnings of a plan that restarts components on `nodes`: one for each check that any
+    /// of them fails.
+    pub fn plan_warnings<'a>(&self, nodes: impl Iterator<Item = &'a Node>) -> Vec<String> {
+        let mut all: Vec<(Finding, String)> =
+            nodes.flat_map(|node| self.findings(node).into_iter().map(|it| (it, node.label()))).collect();
+        all.sort_by(|one, other| (&one.0.check, &one.1).cmp(&(&other.0.check, &other.1)));
+        let warning = |same: &[(Finding, String)]| {
+            let (finding, name) = same.first()?;
+            let others = if same.len() > 1 { format!(" and {} more", same.len() - 1) } else { String::new() };
+            Some(finding.plan_warning(&format!("{name}{others}")))
+        };
+        all.chunk_by(|one, other| one.0.check == other.0.check).filter_map(warning).collect()
+    }
+
+    /// Returns a finding if a kubelet is newer than every API server, which Kubernetes' version skew
+    /// policy forbids.
+    fn version_skew(&self, cluster: &Cluster, kubelet: &str) -> Option<Finding> {
+        let reports = self.joined_control_planes(&cluster.id).filter_map(|node| node.preflight.as_ref());
+        let newest = reports.map(|it| it.api_server_version.as_str()).max_by_key(|it| minor(it))?;
+        (minor(kubelet)? > minor(newest)?).then(|| {
+            let (kubelet, newest) = (claim::word(kubelet), claim::word(newest));
+            let seen = format!("its kubelet {kubelet} is newer than the API server {newest}");
+            let fix = format!("install the kubelet {newest} and hold its package, or upgrade the cluster");
+            Finding::warning("KubeletTooNew", &seen, &fix)
+        })
+    }
+}

@@ -1,0 +1,8 @@
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: { name: baskets.example.com }
+spec:
+  group: example.com
+  scope: Namespaced
+  names: { kind: Basket, plural: baskets }
+  versions: [{ name: v1, served: true, storage: true, schema: { openAPIV3Schema: { type: object } } }]

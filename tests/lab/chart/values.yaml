@@ -1,0 +1,3 @@
+image: ""
+value: rendered
+release: one
