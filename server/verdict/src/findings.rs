@@ -34,7 +34,12 @@ const BREAKING: [(&[&str], &str, &str); 12] = [
 ];
 const NO_NETWORK: &str = "new Pods may get no network";
 const NO_PODS: &str = "Pods cannot start or keep running";
-/// The commands that an agent may suggest, each of which fixes its finding. Any other stays a quotation, because machines are untrusted.
+/// The maximum number of checks that are reported for one cluster, and of machine IDs for one check.
+/// Machines name their checks, and must not make the fleet's status too large to send.
+const CHECKS_MAX: usize = 32;
+const NODES_MAX: usize = 100;
+/// The commands that an agent may suggest, each of which fixes its finding. Any other stays a
+/// quotation, because machines are untrusted.
 const TRUSTED_COMMANDS: [&str; 5] = [
     "iptables -P FORWARD ACCEPT",
     "modprobe br_netfilter",
@@ -116,7 +121,7 @@ impl<'a> Failing<'a> {
         is_broken
     }
 
-    /// Returns one problem for each check and cluster.
+    /// Returns one problem for each check and cluster, the most severe first.
     pub(super) fn problems(self, known: &FleetView<'_>) -> Vec<Problem> {
         let problem = |((severity, ..), mut all): (Group<'_>, Vec<(&Node, &Finding)>)| {
             all.sort_by_key(|&(node, _)| (&node.name, &node.id));
@@ -124,7 +129,11 @@ impl<'a> Failing<'a> {
             all.dedup_by_key(|&mut (node, _)| &node.id);
             let names: Vec<String> = all.iter().map(|(node, _)| display_name(node)).collect();
             let (names, check) = (truncated_list(names.iter().map(String::as_str)), claim::word(&finding.check));
-            let what = breaking(&check).map_or_else(|| format!("the check {check} fails"), |(what, _)| what.to_owned());
+            let what = match breaking(&check) {
+                Some((what, _)) => what.to_owned(),
+                None if check == REBOOT_REQUIRED => "a reboot is required".to_owned(),
+                None => format!("the check {check} fails"),
+            };
             let (what, (seen, hint)) = (format!("{what} on {names}"), finding.parts());
             let reason = claim::quote(&format!("{check} on {}", display_name(node)), seen);
             let fix = match check.as_str() {
@@ -134,11 +143,12 @@ impl<'a> Failing<'a> {
             let effect = match breaking(&check) {
                 _ if !has_joined(node) && finding.fatal => "the machine cannot join",
                 Some((_, effect)) => effect,
+                None if check == REBOOT_REQUIRED => "updated packages are not in use yet",
                 None => "Pods, a join, an update or the next boot may fail",
             };
             let mut problem = Problem {
                 severity: severity.into(),
-                nodes: all.iter().map(|(node, _)| node.id.clone()).collect(),
+                nodes: all.iter().take(NODES_MAX).map(|(node, _)| node.id.clone()).collect(),
                 effects: vec![effect.to_owned()],
                 check: Some(check),
                 ..Problem::new(Kind::CheckFailing, &names, &what, &reason, &fix)
@@ -146,6 +156,10 @@ impl<'a> Failing<'a> {
             problem.fix.splice(..0, hint.map(suggestion));
             Some(problem)
         };
-        self.0.into_iter().filter_map(problem).collect()
+        let mut counts = BTreeMap::<&str, usize>::new();
+        let fits = |((_, cluster, _), _): &(Group<'a>, _)| {
+            *counts.entry(cluster).and_modify(|it| *it += 1).or_insert(1) <= CHECKS_MAX
+        };
+        self.0.into_iter().filter(fits).filter_map(problem).collect()
     }
 }

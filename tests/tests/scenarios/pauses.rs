@@ -136,7 +136,7 @@ fn server_clock_jumping_into_the_maintenance_window_does_not_start_maintenance()
     clock.set(-HOUR / 4)?;
     server.wait_for_output(&["status"], &["Muster has paused prod"])?;
     clock.set(0)?;
-    server.wait_for_output(&["status"], &["No problems"])?;
+    server.wait_for_output(&["status"], &["No action needed yet, but a reboot is required on w1."])?;
 
     clock.set(8 * HOUR)?;
     server.wait_for_output(&["status"], &["Muster has paused prod (ClockMismatch)"])?;

@@ -90,3 +90,14 @@ fn machine_cannot_suggest_a_command_of_its_own() {
     let commands: Vec<&String> = problems[0].fix.iter().flat_map(|step| &step.commands).collect();
     assert_eq!(commands, ["iptables -P FORWARD ACCEPT", "muster describe node w0"]);
 }
+
+#[test]
+fn invented_checks_of_one_cluster_neither_flood_the_status_nor_hide_other_problems() {
+    let node = |cluster: &str, checks: Vec<String>| {
+        let findings = checks.iter().map(|check| Finding::warning(check, "", "")).collect();
+        Node { cluster: cluster.into(), ..failing(Phase::Ready, HealthProblem::Healthy, findings) }
+    };
+    let invented = (0..1000).map(|number| format!("A{number}")).chain(["ForwardDrop".into()]).collect();
+    let problems = evaluate(&[node("a", invented), node("b", vec!["Swap".into()])], &mk_status()).problems;
+    assert_eq!((problems.len(), problems[0].check(), problems[32].check()), (33, "ForwardDrop", "Swap"));
+}

@@ -120,6 +120,8 @@ fn removing_sole_control_plane_requires_force_and_is_reversible() -> Result<()> 
     let printed = fixture.run("node remove cp-1 --forget --yes --force")?;
     ensure!(!printed.contains("kubeadm reset") && printed.contains("--undo"), "{printed}");
     let id = text(&fixture.waiting(&fixture.control_plane)?, "id").to_owned();
+    // An approval that coincides with the agent's new enrolment is refused, because the facts change.
+    fixture.node("its agent has enrolled again", |node| node["id"] == *id && node["facts"]["wasNode"] == was["id"])?;
     fixture.refused(&format!("node approve {id} --pool worker --yes"), "holds its data")?;
     fixture.run(&format!("node approve {id} --pool cp --yes"))?;
     ensure!(fixture.ready("cp-1")?["id"] == was["id"]);
