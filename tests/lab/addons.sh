@@ -8,7 +8,7 @@
 #   gate       A rollout waits for an add-on that breaks. A drain does not, nor does a rollout for one that was broken before.
 #   broken     A network plugin whose image does not exist is reported.
 #   restore    A restore names the add-on that has changed since the snapshot, and applies only that one again.
-#   old-backup A fleet from an older backup reports the add-on that has changed since, and reverts it only when told to.
+#   old-backup A fleet from an older backup reports the add-on that has changed since, and reverts it only on request.
 #   endpoint   An add-on has switched to the new endpoint before the rollout ends.
 set -euo pipefail
 SECTIONS=(chart failure prune bootstrap gate broken restore old-backup endpoint)

@@ -97,8 +97,10 @@ backdate() { # CA
   node exec n1 openssl x509 -CA "/etc/kubernetes/pki/$1.crt" -CAkey "/etc/kubernetes/pki/$1.key" \
     -not_before "$(date -ud '400 days ago' +%Y%m%d000000Z)" -not_after "$(date -ud '35 days ago' +%Y%m%d000000Z)" 2>/dev/null
 }
-lease_age() { echo $(($(date +%s) - $(date +%s -d "$(kubectl -n kube-node-lease get lease "$1" -o 'jsonpath={.spec.renewTime}')"))); } # NODE
-renews_lease() { [ "$(lease_age "$1")" -lt 12 ] && echo yes; }                                                                         # NODE
+renews_lease() { # NODE UNIX-TIME
+  local renewed
+  renewed=$(kubectl -n kube-node-lease get lease "$1" -o 'jsonpath={.spec.renewTime}') && [ "$(date +%s -d "$renewed")" -gt "$2" ] && echo yes
+}
 
 test_damaged() {
   local damage
@@ -113,7 +115,7 @@ test_damaged() {
 }
 
 test_expired() {
-  local name pem file pair etc before
+  local name pem file pair etc before since
   muster node lock n3 --yes
   for name in n1 n2 n3; do
     node exec "$name" systemctl stop muster-agent kubelet
@@ -130,13 +132,13 @@ test_expired() {
     sed -i "s|client-certificate-data: .*|client-certificate-data: $pem|" "$file"
   done
   for name in n1 n2 n3; do node exec "$name" sync --file-system /; node off "$name"; done
-  sleep 12 # Until the Leases are older than `renews_lease` accepts.
+  since=$EPOCHSECONDS
   for name in n1 n2 n3; do node on "$name"; done
-  check_eventually 300 "the control plane returns unattended" yes renews_lease n1
-  check_eventually 90 "the worker returns unattended" yes renews_lease n2
+  check_eventually 300 "the control plane returns unattended" yes renews_lease n1 "$since"
+  check_eventually 90 "the worker returns unattended" yes renews_lease n2 "$since"
   check_consistently 15 "the locked node keeps its expired certificate" "$before" node exec n3 sha256sum $CERTIFICATE
   muster node unlock n3
-  check_eventually 120 "it returns once it is unlocked" yes renews_lease n3
+  check_eventually 120 "it returns once it is unlocked" yes renews_lease n3 "$since"
   check_quiet 180
 }
 

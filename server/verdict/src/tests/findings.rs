@@ -25,13 +25,13 @@ fn every_finding_is_reported_in_every_phase_beside_any_other_problem() {
     let checks = [KUBELET_DOWN, KUBELET_CERTIFICATE, WAS_RESET, CLUSTER_MEMBER, "ForwardDrop", "AnyFutureCheck"];
     for (phase, health) in phases.flat_map(|phase| healths.iter().map(move |health| (phase, *health))) {
         for fatal in [false, true] {
-            let finding = |check| Finding { fatal, ..Finding::warning(check, &format!("seen by {check}"), "mend it") };
+            let finding = |check| Finding { fatal, ..Finding::warning(check, &format!("seen by {check}"), "the hint") };
             let problems = evaluate(&[failing(phase, health, checks.map(finding).into())], &mk_status()).problems;
             for check in checks {
                 let own: Vec<_> = problems.iter().filter(|it| it.check() == check).collect();
                 let [problem] = own[..] else { panic!("{check} in {phase:?} and {health:?}: {problems:#?}") };
                 assert!(
-                    problem.reason.ends_with(&format!("seen by {check}")) && problem.fix_line().contains("mend it")
+                    problem.reason.ends_with(&format!("seen by {check}")) && problem.fix_line().contains("the hint")
                 );
                 assert_complete(problem);
             }
