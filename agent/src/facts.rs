@@ -3,6 +3,7 @@
 
 mod cmdline;
 pub(crate) mod disks;
+mod gpus;
 mod network;
 mod ports;
 mod smbios;
@@ -16,6 +17,7 @@ use crate::identity;
 
 pub use cmdline::KernelArguments;
 pub use muster_cluster::facts::{Dropped, Facts};
+pub(crate) use ports::is_virtual;
 
 /// The paths from which facts are read.
 #[derive(Debug, Clone)]
@@ -30,8 +32,8 @@ pub struct Sources {
     pub net: PathBuf,
     /// The procfs mount point, normally `/proc`.
     pub proc: PathBuf,
-    /// The root file system, whose virtual IPs do not count as the machine's addresses. Disks are read
-    /// from its `/sys`.
+    /// The root file system, whose virtual IPs do not count as the machine's addresses. Disks and GPUs
+    /// are read from its `/sys`.
     pub root: PathBuf,
 }
 
@@ -71,7 +73,7 @@ pub fn read(sources: &Sources) -> Facts {
     with_resources(sources, facts)
 }
 
-/// Returns `facts` with the machine's current CPUs, memory and disks, which can change while it runs.
+/// Returns `facts` with the machine's current CPUs, memory, disks and GPUs, which can change while it runs.
 pub(crate) fn with_resources(sources: &Sources, facts: Facts) -> Facts {
     let read = |name| std::fs::read_to_string(sources.proc.join(name)).unwrap_or_default();
     let is_cpu = |line: &&str| line.strip_prefix("cpu").is_some_and(|rest| !rest.starts_with(' '));
@@ -80,6 +82,7 @@ pub(crate) fn with_resources(sources: &Sources, facts: Facts) -> Facts {
         cpus: u32::try_from(read("stat").lines().filter(is_cpu).count()).unwrap_or(u32::MAX),
         memory_mib: read("meminfo").lines().find_map(kibibytes).unwrap_or_default() / 1024,
         disks: disks::bounded(disks::read(&sources.root)),
+        gpus: gpus::read(&sources.root),
         ..facts
     }
 }

@@ -1,5 +1,6 @@
 //! Prometheus metrics and OpenTelemetry traces.
 
+pub mod facts;
 pub mod fleet;
 pub mod grpc;
 pub mod metrics;

@@ -148,6 +148,7 @@ impl SimulatedMachine for Simulator {
             kubectl_version: version,
             container_runtime: "simulator 1.0.0".to_owned(),
             cri_socket: "/run/containerd/containerd.sock".to_owned(),
+            os: "Simulator".to_owned(),
             kernel: "simulator".to_owned(),
             agent_unix_ms: clock::unix_ms(),
             joined,

@@ -58,7 +58,7 @@ pub(super) fn macs(net: &Path, boot_mac: &str) -> Vec<String> {
 }
 
 /// Checks whether `name` belongs to a known kind of virtual interface.
-pub(super) fn is_virtual(name: &str) -> bool {
+pub(crate) fn is_virtual(name: &str) -> bool {
     name == "lo" || VIRTUAL.split_whitespace().any(|prefix| name.starts_with(prefix))
 }
 

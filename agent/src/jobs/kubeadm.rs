@@ -55,8 +55,8 @@ pub struct Kubeadm {
     /// Muster server has sent them.
     requirements: Arc<Mutex<Option<Requirements>>>,
     /// Serialises preflight runs. kubeadm's checks bind ports briefly, so concurrent runs could
-    /// fail. Holds the CRI socket and the host's findings of a joined node's last report.
-    pub(super) checking: Arc<tokio::sync::Mutex<(String, Vec<crate::preflight::Finding>)>>,
+    /// fail. Holds the part of a joined node's last report that describes the host.
+    pub(super) checking: Arc<tokio::sync::Mutex<crate::preflight::Preflight>>,
     /// Held while images are pulled before a join. A job waits for it, because only one [`ImagePulls`]
     /// can track new images at a time.
     ///

@@ -2,6 +2,7 @@
 
 mod changes;
 mod checks;
+mod description;
 mod inspect;
 mod joined;
 mod kubeadm_checks;
@@ -39,13 +40,13 @@ impl Kubeadm {
         )
     }
 
-    /// Returns a joined node's CRI socket, and the findings that can change without a change to kubeadm's files.
-    async fn check_host(&self) -> (String, Vec<Finding>) {
+    /// Returns the part of a joined node's report that can change without a change to kubeadm's files.
+    async fn check_host(&self) -> Preflight {
         let (host, requirements) = (self.host.as_ref(), self.requirements().unwrap_or_default());
-        let mut report = Preflight { swap_on: is_swap_on(host), ..Preflight::default() };
+        let mut report = description::describe(host);
         runtime::inspect(host, &requirements, &mut report).await;
-        let findings = Box::pin(joined::findings(host, &requirements, &report)).await;
-        (report.cri_socket, findings)
+        report.findings = Box::pin(joined::findings(host, &requirements, &report)).await;
+        report
     }
 
     /// Checks whether a joined node's last report no longer describes its operating system.
@@ -59,7 +60,7 @@ impl Kubeadm {
         if !self.host.exists(api::KUBELET) {
             return failure;
         }
-        let findings = Box::pin(self.check_host()).await.1;
+        let findings = Box::pin(self.check_host()).await.findings;
         let causes: String =
             findings.iter().map(|it| format!("; the check {} fails: {}", it.check, it.parts().0)).collect();
         let causes = clip(&causes, MESSAGE_BYTES_MAX / 3);
@@ -80,18 +81,17 @@ impl Kubeadm {
             version_line(host, "kubectl", &["version", "--client"]),
             cached_output(host, "kubeadm", &["join", "--help"]),
         );
+        let description = description::describe(host);
         let mut report = Preflight {
             kubeadm_version,
             kubelet_version: last_word(&kubelet),
             kubectl_version: last_word(&kubectl),
-            kernel: read(host, "/proc/sys/kernel/osrelease"),
-            swap_on: is_swap_on(host),
             ports_in_use: PORTS.iter().copied().chain(own_port).filter(|port| host.port_in_use(*port)).collect(),
             leftovers: self.traces(),
             joined: progress.joined && self.is_member(),
             image_archives: change_detection::imported_archives(host),
             join_phases: join_phases(&join_help),
-            ..Preflight::default()
+            ..description.clone()
         };
         let of_runtime = runtime::inspect(host, &requirements, &mut report).await;
         let custom_etcd_dir = self.custom_etcd_data_dir().filter(|path| host.exists(path));
@@ -110,8 +110,10 @@ impl Kubeadm {
         if report.joined {
             // The kubelet may be configured for swap.
             report.findings.retain(|finding| finding.check != "Swap");
-            *reported = (report.cri_socket.clone(), Box::pin(joined::findings(host, &requirements, &report)).await);
-            report.findings.extend(reported.1.iter().cloned().chain(manifest_copy_finding(&report)));
+            let findings = Box::pin(joined::findings(host, &requirements, &report)).await;
+            let (cri_socket, container_runtime) = (report.cri_socket.clone(), report.container_runtime.clone());
+            *reported = Preflight { container_runtime, cri_socket, findings, ..description };
+            report.findings.extend(reported.findings.iter().cloned().chain(manifest_copy_finding(&report)));
             report.sandbox_image =
                 Box::pin(machine::sandbox_image(host, &requirements, &report)).await.unwrap_or_default();
             report.api_server_version = change_detection::api_server_version(host);

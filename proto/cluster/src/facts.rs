@@ -79,6 +79,9 @@ fields! {
         memory_mib: u64 = ("Memory (MiB)", No),
         /// The physical disks, sorted by name. A machine with very many reports only the first ones.
         disks: Vec<Disk> = ("Disk", As("serial")),
+        /// The number of NVIDIA, AMD and Intel GPUs of each model. A model is the vendor and the PCI
+        /// device ID, such as `nvidia:2330`.
+        gpus: BTreeMap<String, u32> = ("GPUs", No),
         /// Whether the root file system is in memory, as after a network boot.
         runs_from_memory: bool = ("Root", No, "in memory"),
         /// The role requested on the agent's command line.
@@ -139,8 +142,12 @@ fields! {
         sandbox_image: String = ("", As("image")),
         /// The SHA-256 of each image archive that the agent has imported.
         image_archives: Vec<String> = ("", No),
-        /// The kernel release.
+        /// The `PRETTY_NAME` of os-release(5), such as `Debian GNU/Linux 13 (trixie)`.
+        os: String = ("OS", No),
+        /// The release of the running kernel.
         kernel: String = ("Kernel", No),
+        /// The negotiated speed of each network port that has a link, in Mbit/s, by interface name.
+        link_speeds: BTreeMap<String, u32> = ("Links (Mbit/s)", No),
         /// The machine's clock, in milliseconds since the Unix epoch. The server stores only the
         /// offset.
         agent_unix_ms: u64 = ("", No),

@@ -13,6 +13,7 @@ use crate::{
     sessions::Sessions,
     store::StateStore,
     telemetry::{
+        facts::{FactCounts, FactSampler},
         fleet::{FleetSampler, record_maintenance},
         metrics,
     },
@@ -116,6 +117,7 @@ pub(super) async fn run(stage: Stage, reporter: HealthReporter) {
 /// Raft's thread.
 pub(super) async fn sample_fleet(stage: Stage, sessions: Sessions) {
     let (mut sampler, mut tick) = (FleetSampler::default(), interval(CHECK_INTERVAL));
+    let mut facts = FactSampler::default();
     for look in 0_usize.. {
         tick.tick().await;
         let store = stage.0.borrow().store.clone();
@@ -124,7 +126,7 @@ pub(super) async fn sample_fleet(stage: Stage, sessions: Sessions) {
             if look.is_multiple_of(apart) {
                 let fleet_ms = store.now_ms();
                 store.read(|state| sampler.sample(state, fleet_ms));
-                sample_clusters(&store, &mut sampler, fleet_ms);
+                sample_clusters(&store, &mut sampler, &mut facts, fleet_ms);
                 connected(&store, &sessions);
             } else {
                 store.read(|state| sampler.count_events(state));
@@ -133,9 +135,9 @@ pub(super) async fn sample_fleet(stage: Stage, sessions: Sessions) {
     }
 }
 
-/// Records the clusters' conditions and maintenance. Reads one cluster at a time, because Raft's
+/// Records the clusters' conditions, maintenance and facts. Reads one cluster at a time, because Raft's
 /// thread waits for each read before it applies an entry.
-fn sample_clusters(store: &StateStore, sampler: &mut FleetSampler, now_ms: u64) {
+fn sample_clusters(store: &StateStore, sampler: &mut FleetSampler, facts: &mut FactSampler, now_ms: u64) {
     let clusters: Vec<(ClusterId, String)> =
         store.read(|state| state.clusters.values().map(|it| (it.id.clone(), it.spec.name.clone())).collect());
     let (mut conditions, mut stopped, mut moved_ms) = (Vec::new(), 0, Vec::new());
@@ -151,6 +153,7 @@ fn sample_clusters(store: &StateStore, sampler: &mut FleetSampler, now_ms: u64) 
         });
     }
     sampler.record_conditions(conditions);
+    facts.record(clusters.iter().map(|(id, name)| (name.as_str(), store.read(|it| FactCounts::of(it.nodes_of(id))))));
     record_maintenance(stopped, moved_ms.into_iter().min());
 }
 

@@ -1,7 +1,8 @@
 //! Names, descriptions and recording functions of all server metrics.
 //!
 //! Label values come only from small closed sets (enums, not free text) and cluster names; a
-//! machine, token or address never becomes a label. Histogram buckets are fixed here, so that all
+//! machine, token or address never becomes a label. The `facts` module bounds the values that machines
+//! report. Histogram buckets are fixed here, so that all
 //! servers of a fleet can be aggregated.
 //!
 //! Do not declare metrics that are never recorded: a constant series looks healthy.
@@ -70,6 +71,12 @@ pub const NODE_DISCONNECTED_SINCE: &str = "muster_node_disconnected_since_timest
 pub const POOL_DISCONNECTED_RATIO: &str = "muster_pool_disconnected_ratio";
 /// Number of connected but unhealthy machines, by problem.
 pub const NODES_UNHEALTHY: &str = "muster_nodes_unhealthy";
+/// Number of a cluster's machines by component (`os`, `kernel`, `kubelet` or `runtime`) and version.
+pub const NODE_VERSIONS: &str = "muster_node_versions";
+/// Number of a cluster's GPUs by model.
+pub const NODE_GPUS: &str = "muster_node_gpus";
+/// Number of a cluster's network links by speed in Mbit/s.
+pub const NODE_LINKS: &str = "muster_node_links";
 /// Number of clusters with a Kubernetes upgrade in progress.
 pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
 /// Number of machines cordoned by Muster.
@@ -193,6 +200,9 @@ pub fn describe() {
         (NODE_DISCONNECTED_SINCE, Unit::Seconds, "Disconnect time of the longest-disconnected machine; 0 if none."),
         (POOL_DISCONNECTED_RATIO, Unit::Count, "Highest fraction of disconnected machines in any pool."),
         (NODES_UNHEALTHY, Unit::Count, "Connected but unhealthy machines, by problem."),
+        (NODE_VERSIONS, Unit::Count, "Machines of a cluster by version of the OS, kernel, kubelet and runtime."),
+        (NODE_GPUS, Unit::Count, "GPUs of a cluster by model."),
+        (NODE_LINKS, Unit::Count, "Network links of a cluster by speed in Mbit/s."),
         (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
         (SNAPSHOTS_UNDER_REPLICATED, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
         (BACKUP_LAST, Unit::Seconds, "Start of the last verified scheduled backup, or 0."),

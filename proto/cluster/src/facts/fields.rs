@@ -175,17 +175,18 @@ impl<T: Value> Value for Vec<T> {
     }
 }
 
-impl Value for BTreeMap<String, String> {
+impl<T: Value> Value for BTreeMap<String, T> {
     fn display_rows(&self) -> Vec<String> {
-        self.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().display_rows()
+        let entries = self.iter().map(|(key, value)| format!("{key}={}", value.display_rows().concat()));
+        entries.collect::<Vec<_>>().display_rows()
     }
 
     fn texts(&self) -> Vec<&str> {
-        self.keys().chain(self.values()).map(String::as_str).collect()
+        self.keys().map(String::as_str).chain(self.identifying_texts()).collect()
     }
 
     fn identifying_texts(&self) -> Vec<&str> {
-        self.values().map(String::as_str).collect()
+        self.values().flat_map(T::texts).collect()
     }
 
     fn entries(&self) -> usize {
@@ -193,8 +194,9 @@ impl Value for BTreeMap<String, String> {
     }
 
     fn cut(&mut self, list_max: usize) {
-        let entries = self.iter().take(list_max);
-        *self = entries.map(|(key, value)| (clip_to(key, CLAIM_MAX), clip_to(value, CLAIM_MAX))).collect();
+        let entries = std::mem::take(self).into_iter().take(list_max);
+        *self = entries.map(|(key, value)| (clip_to(&key, CLAIM_MAX), value)).collect();
+        self.values_mut().for_each(|value| value.cut(list_max));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Formatting of nodes.
 
 use jiff::Timestamp;
-use muster_cluster::{Facts, condition::NodeCondition};
+use muster_cluster::{Facts, Preflight, condition::NodeCondition};
 use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
@@ -11,7 +11,8 @@ use crate::verdict::disconnected_reason;
 use crate::{cluster::output::condition, show};
 
 const COLUMNS: Columns = Columns {
-    all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION",
+    all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION \
+          KUBELET RUNTIME KERNEL GPUS LINKS OS",
     narrow: 6,
 };
 
@@ -49,9 +50,9 @@ fn is_outdated(condition: &Condition) -> bool {
     condition.r#type == <&str>::from(NodeCondition::ConfigurationApplied)
 }
 
-fn cells(node: &Node, now: Timestamp) -> [String; 15] {
-    let none = Facts::default();
-    let facts = node.facts.as_deref().unwrap_or(&none);
+fn cells(node: &Node, now: Timestamp) -> [String; 21] {
+    let none = (Facts::default(), Preflight::default());
+    let (facts, report) = (node.facts.as_deref().unwrap_or(&none.0), node.preflight.as_deref().unwrap_or(&none.1));
     let mac = if facts.boot_mac.is_empty() { facts.macs.first() } else { Some(&facts.boot_mac) };
     [
         label(node).to_owned(),
@@ -69,7 +70,26 @@ fn cells(node: &Node, now: Timestamp) -> [String; 15] {
         facts.addresses.first().cloned().unwrap_or_default(),
         node.agent_version.clone(),
         generation(node),
+        report.kubelet_version.clone(),
+        report.container_runtime.replacen(' ', "://", 1),
+        report.kernel.clone(),
+        counted(facts.gpus.iter().map(|(model, count)| (model.clone(), *count))),
+        links(report),
+        report.os.clone(),
     ]
+}
+
+/// Formats things with their numbers, such as `2x25G,1x1G`.
+fn counted(all: impl Iterator<Item = (String, u32)>) -> String {
+    all.map(|(what, count)| format!("{count}x{what}")).collect::<Vec<_>>().join(",")
+}
+
+/// Formats the speeds of a machine's links, fastest first.
+fn links(report: &Preflight) -> String {
+    let mut counts = std::collections::BTreeMap::<u32, u32>::new();
+    report.link_speeds.values().for_each(|speed| *counts.entry(*speed).or_default() += 1);
+    let speed = |mbits: u32| if mbits < 1000 { format!("{mbits}M") } else { format!("{}G", f64::from(mbits) / 1000.0) };
+    counted(counts.into_iter().rev().map(|(mbits, count)| (speed(mbits), count)))
 }
 
 /// Formats the configuration generation that the node runs. Empty if it has reported none.

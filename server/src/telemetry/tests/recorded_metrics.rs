@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use muster_state::command::Enrol;
-use muster_state::facts::Facts;
+use muster_state::facts::{Facts, Preflight};
 use muster_state::record::{ApprovalStatus, Assurance, Event, Node, PhaseEntry, Placement, Role};
 use muster_state::{Bytes, ClusterId, Digest, NodeId, NodeName, Phase, State};
 
+use crate::telemetry::facts::{FactCounts, FactSampler, SERIES_MAX};
 use crate::telemetry::fleet::FleetSampler;
 use crate::telemetry::metrics::{self, Proposal, Raft};
 
@@ -284,4 +285,49 @@ fn condition_gauge_is_1_only_for_the_current_status_of_an_existing_cluster() {
     let current: Vec<&str> = series().filter(|line| !line.ends_with(" 0")).collect();
     assert_eq!(current, [r#"muster_cluster_condition{cluster="prod",type="DNSReady",status="unknown"} 1"#]);
     assert_eq!(series().count(), 8);
+}
+
+fn with_kernel(kernel: &str) -> Node {
+    let mut node = mk_node("a", Some(Role::Worker), &[(Phase::Ready, 1)]);
+    node.facts.gpus = [("nvidia:2330".to_owned(), 8)].into();
+    let link_speeds = [("eno1".to_owned(), 25_000)].into();
+    node.preflight = Some(Preflight { kernel: kernel.to_owned(), link_speeds, ..Preflight::default() });
+    node
+}
+
+#[test]
+fn facts_are_counted_by_cluster_and_a_replaced_version_drops_to_zero() {
+    let text = recorded(|| {
+        let mut sampler = FactSampler::default();
+        sampler.record([("prod", FactCounts::of([with_kernel("6.1")].iter()))]);
+        sampler.record([("prod", FactCounts::of([with_kernel("6.2"), with_kernel("6.2\"\n")].iter()))]);
+    });
+    assert_has(
+        &text,
+        &[
+            r#"muster_node_versions{cluster="prod",component="kernel",version="6.1"} 0"#,
+            r#"muster_node_versions{cluster="prod",component="kernel",version="6.2"} 2"#,
+            r#"muster_node_versions{cluster="prod",component="os",version="unknown"} 2"#,
+            r#"muster_node_gpus{cluster="prod",model="nvidia:2330"} 16"#,
+            r#"muster_node_links{cluster="prod",speed="25000"} 2"#,
+        ],
+    );
+}
+
+#[test]
+fn machine_that_keeps_changing_its_facts_exhausts_only_the_series_of_its_own_cluster() {
+    let text = recorded(|| {
+        let mut sampler = FactSampler::default();
+        let counts = |kernel: &str| FactCounts::of([with_kernel(kernel)].iter());
+        (0..SERIES_MAX + 50).for_each(|kernel| sampler.record([("bad", counts(&kernel.to_string()))]));
+        sampler.record([("bad", counts("new")), ("prod", counts("new"))]);
+    });
+    assert_eq!(text.lines().filter(|line| line.contains(r#"cluster="bad""#)).count(), SERIES_MAX + 1);
+    assert_has(
+        &text,
+        &[
+            r#"muster_node_versions{cluster="bad",component="kernel",version="other"} 1"#,
+            r#"muster_node_versions{cluster="prod",component="kernel",version="new"} 1"#,
+        ],
+    );
 }

@@ -97,3 +97,27 @@ async fn working_setups_have_no_findings() {
         assert_eq!(host.kubeadm(&joined_with).preflight(JOINED).await.findings, [], "case {at}");
     }
 }
+
+#[tokio::test]
+async fn new_operating_system_and_slower_link_are_noticed_and_reported() {
+    let host = mk_node();
+    host.write("/usr/lib/os-release", "NAME=Debian\nPRETTY_NAME=\"Debian GNU/Linux 12 (bookworm)\"\n");
+    for (name, speed) in [("eno1", "25000"), ("eno2", "-1"), ("eno1v0", "25000"), ("bond0", "25000"), ("cali1", "1")] {
+        host.write(&format!("/sys/class/net/{name}/speed"), speed);
+    }
+    for file in ["eno1/device/vendor", "eno2/device/vendor", "eno1v0/device/physfn"] {
+        host.write(&format!("/sys/class/net/{file}"), "");
+    }
+    let kubeadm = host.kubeadm(&worker());
+    let report = kubeadm.preflight(JOINED).await;
+    assert_eq!(report.os, "Debian GNU/Linux 12 (bookworm)");
+    assert_eq!(report.link_speeds, [("eno1".to_owned(), 25_000)].into());
+    for (path, content) in [("/etc/os-release", "PRETTY_NAME=Next"), ("/sys/class/net/eno1/speed", "1000")] {
+        assert!(!kubeadm.has_host_changed().await);
+        host.write(path, content);
+        assert!(kubeadm.has_host_changed().await, "{path}");
+        kubeadm.preflight(JOINED).await;
+    }
+    let report = kubeadm.preflight(JOINED).await;
+    assert_eq!((report.os.as_str(), report.link_speeds["eno1"]), ("Next", 1_000));
+}

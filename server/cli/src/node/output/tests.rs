@@ -82,13 +82,23 @@ fn table_marks_disconnected_nodes() {
 }
 
 #[test]
-fn wide_node_table_includes_the_id_and_the_hardware_identifiers_of_each_node() {
+fn wide_node_table_includes_the_identifiers_versions_and_hardware_of_each_node() {
+    let report = serde_json::json!({
+        "kubeletVersion": "v1.34.3", "containerRuntime": "containerd 2.1.9", "kernel": "6.12.9", "os": "Debian 13",
+        "linkSpeeds": { "a": 2500, "b": 25000, "c": 25000, "d": 100 },
+    });
+    let node = Node {
+        configuration_generation: 3,
+        facts: Some(Facts { gpus: [("nvidia:2330".to_owned(), 8)].into(), ..mk_facts() }.into()),
+        preflight: Some(serde_json::from_value::<Preflight>(report).unwrap().into()),
+        ..mk_node()
+    };
     assert_eq!(
-        node_table(&[Node { configuration_generation: 3, ..mk_node() }], true, noon()).render(false),
+        node_table(&[node], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
-         ADDRESS     AGENT   GENERATION   MESSAGE\n\
+         ADDRESS     AGENT   GENERATION   KUBELET   RUNTIME              KERNEL   GPUS            LINKS                 OS          MESSAGE\n\
          n1     worker   Ready (simulated)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
-         192.0.2.7   0.1.0   3            <none>\n"
+         192.0.2.7   0.1.0   3            v1.34.3   containerd://2.1.9   6.12.9   8xnvidia:2330   2x25G,1x2.5G,1x100M   Debian 13   <none>\n"
     );
 }
 
