@@ -184,6 +184,13 @@ struct EnrolmentArgs {
     /// kernel command line, or no_etcd_tunnel = true in /etc/muster/agent.toml.
     #[arg(long)]
     no_etcd_tunnel: bool,
+    /// Refuse the host settings that amount to root access
+    ///
+    /// These are sshKeys, packages, sysctls, kernelModules and trustedCAs. Can also be set with
+    /// MUSTER_AGENT_NO_PRIVILEGED_SETTINGS=true, muster.no-privileged-settings=true on the kernel
+    /// command line, or no_privileged_settings = true in /etc/muster/agent.toml.
+    #[arg(long)]
+    no_privileged_settings: bool,
     /// File that contains the enrolment token, or `-` for standard input
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,

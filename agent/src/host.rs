@@ -11,7 +11,6 @@ pub(crate) mod machine;
 pub(crate) mod manifests;
 mod output_cache;
 mod process;
-mod proxy;
 pub(crate) mod service;
 pub(crate) mod sockets;
 pub(crate) mod static_pods;
@@ -29,7 +28,7 @@ use zeroize::Zeroizing;
 
 pub(crate) use disk::volume;
 pub use machine::Machine;
-pub use proxy::Proxy;
+pub use muster_dial::Proxy;
 
 /// The maximum number of output lines kept for a process. The last lines are kept, because they
 /// contain the errors.
@@ -37,6 +36,10 @@ pub const LINES_MAX: usize = 4_000;
 
 /// The maximum length of an output line, in bytes. kubeadm's longest lines are lists of SANs.
 pub const LINE_BYTES_MAX: usize = 8 * 1024;
+
+/// The file with the proxy of the host settings, as `NAME=VALUE` lines. containerd and the programs that
+/// download files get these variables. kubeadm does not, because it would copy them into static Pods.
+pub(crate) const PROXY_FILE: &str = "/etc/muster/proxy.env";
 
 /// A command to run on the machine.
 pub struct Call {
@@ -62,9 +65,18 @@ impl Call {
     /// Returns whether this command runs kubeadm or a package manager. Killing such a command would
     /// leave the machine partially modified.
     fn is_critical(&self) -> bool {
+        matches!(self.name(), Some("kubeadm" | "apt-get" | "apt-mark" | "dpkg" | "dnf" | "yum" | "zypper"))
+    }
+
+    /// Checks whether the command may download files.
+    fn downloads(&self) -> bool {
+        matches!(self.name(), Some("apt-get" | "dnf" | "yum" | "zypper" | "curl" | "wget"))
+    }
+
+    /// Returns the file name of the program that does the work.
+    fn name(&self) -> Option<&str> {
         let behind_env = self.arguments.iter().find(|word| self.program == "env" && !word.contains('='));
-        let name = behind_env.map_or(self.program, String::as_str).rsplit('/').next();
-        matches!(name, Some("kubeadm" | "apt-get" | "apt-mark" | "dpkg" | "dnf" | "yum" | "zypper"))
+        behind_env.map_or(self.program, String::as_str).rsplit('/').next()
     }
 }
 

@@ -83,6 +83,8 @@ pub struct FileSettings {
     pub tpm: Option<String>,
     /// Whether to prevent servers from connecting to this machine's etcd through the agent.
     pub no_etcd_tunnel: Option<bool>,
+    /// Whether to refuse the host settings that amount to root access.
+    pub no_privileged_settings: Option<bool>,
     /// The path of the file that contains the enrolment token.
     pub token_file: Option<PathBuf>,
 }
@@ -102,6 +104,7 @@ pub enum FactSource {
 
 /// The configuration of [`crate::run`].
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Settings {
     /// The server addresses at which the machine enrols. Must not be empty.
     pub servers: Vec<ServerUrl>,
@@ -133,6 +136,8 @@ pub struct Settings {
     /// Whether to prevent servers from connecting to this machine's etcd through the agent. The
     /// agent still reports etcd's status.
     pub no_etcd_tunnel: bool,
+    /// Whether to refuse the host settings that amount to root access.
+    pub no_privileged_settings: bool,
 }
 
 impl Settings {
@@ -153,6 +158,7 @@ impl Settings {
             exclusive: true,
             device_key: DeviceKeyLocations::default(),
             no_etcd_tunnel: false,
+            no_privileged_settings: false,
         }
     }
 
@@ -173,6 +179,7 @@ impl Settings {
             labels: some(&labels.join(",")),
             tpm: self.device_key.tpm.as_ref().map(|path| path.display().to_string()),
             no_etcd_tunnel: self.no_etcd_tunnel.then_some(true),
+            no_privileged_settings: self.no_privileged_settings.then_some(true),
             token_file: None,
         };
         let path = self.state_dir.join(SAVED_SETTINGS_FILE);

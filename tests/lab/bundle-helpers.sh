@@ -27,3 +27,33 @@ create_bundle() ( # VERSION FILE [ARGUMENT…]
     "$BIN/muster" bundle create "v$1" --file "$2" --cache-dir "$cache" "${options[@]}" \
     --kubernetes-mirror http://127.0.0.1 --github-mirror http://127.0.0.1 --registry-mirror http://127.0.0.1:5000 "${@:3}"
 )
+
+# Builds the distribution's repository, and one of Kubernetes with upstream's dependencies. Needs lab.sh.
+# shellcheck disable=SC2153 # HERE is set by lab.sh
+build_repositories() ( # VERSION [DEBIAN-PACKAGE…]
+  local lab=$K8S_LAB/.. tree=$WORK/tree
+  # shellcheck source=tests/lab/prepare/debian.sh
+  . "$HERE/prepare/debian.sh"
+  package() { # NAME
+    mkdir -p "$tree/DEBIAN"
+    [ -e "$tree/DEBIAN/control" ] ||
+      printf 'Package: %s\nVersion: 1.0.0-1.1\nArchitecture: amd64\nMaintainer: Muster lab\nDescription: %s\n' "$1" "$1" >"$tree/DEBIAN/control"
+    chmod -R go=rX "$tree"
+    dpkg-deb -Znone --root-owner-group --build "$tree" .
+    rm -r "$tree"
+  }
+  download_from_debian "$WORK/repository/debian" "$RELEASE" containerd runc iptables lib{xtables12,ip4tc2,ip6tc2} curl libcurl4t64 "${@:2}"
+  cd "$WORK/repository/debian" || exit
+  dpkg-scanpackages . >Packages
+  mkdir "$WORK/kubernetes"
+  cd "$WORK/kubernetes" || exit
+  cp "$lab/$1"/apt/kube{adm,ctl}_*.deb .
+  dpkg-deb --raw-extract "$lab/$1"/apt/kubelet_*.deb "$tree"
+  echo 'Depends: iptables, kubernetes-cni' >>"$tree/DEBIAN/control"
+  package kubelet
+  install -D -t "$tree/opt/cni/bin" "$lab"/debian/usr/lib/cni/{bridge,host-local,loopback,portmap}
+  package kubernetes-cni
+  install -D -t "$tree/usr/bin" "$HERE/prepare/crictl"
+  package cri-tools
+  dpkg-scanpackages . >Packages
+)

@@ -205,34 +205,6 @@ test_runtime-config() {
   check "a copy of the old configuration is kept" "$(count '^/etc/containerd/config.toml.' node exec n6 grep -rlF "$config" /etc/containerd)" 1
 }
 
-# Builds the distribution's repository, and one of Kubernetes with upstream's dependencies.
-build_repositories() ( # VERSION
-  local lab=$K8S_LAB/.. tree=$WORK/tree
-  # shellcheck source=tests/lab/prepare/debian.sh
-  . "$HERE/prepare/debian.sh"
-  package() { # NAME
-    mkdir -p "$tree/DEBIAN"
-    [ -e "$tree/DEBIAN/control" ] ||
-      printf 'Package: %s\nVersion: 1.0.0-1.1\nArchitecture: amd64\nMaintainer: Muster lab\nDescription: %s\n' "$1" "$1" >"$tree/DEBIAN/control"
-    chmod -R go=rX "$tree"
-    dpkg-deb -Znone --root-owner-group --build "$tree" .
-    rm -r "$tree"
-  }
-  download_from_debian "$WORK/repository/debian" "$RELEASE" containerd runc iptables lib{xtables12,ip4tc2,ip6tc2} curl libcurl4t64
-  cd "$WORK/repository/debian"
-  dpkg-scanpackages . >Packages
-  mkdir "$WORK/kubernetes"
-  cd "$WORK/kubernetes"
-  cp "$lab/$1"/apt/kube{adm,ctl}_*.deb .
-  dpkg-deb --raw-extract "$lab/$1"/apt/kubelet_*.deb "$tree"
-  echo 'Depends: iptables, kubernetes-cni' >>"$tree/DEBIAN/control"
-  package kubelet
-  install -D -t "$tree/opt/cni/bin" "$lab"/debian/usr/lib/cni/{bridge,host-local,loopback,portmap}
-  package kubernetes-cni
-  install -D -t "$tree/usr/bin" "$HERE/prepare/crictl"
-  package cri-tools
-  dpkg-scanpackages . >Packages
-)
 test_packages() {
   local version; version=$(cluster_version)
   build_repositories "${version#v}" >"$WORK/repositories.log" 2>&1

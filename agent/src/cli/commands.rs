@@ -23,6 +23,7 @@ use crate::host::Machine;
 use crate::identity::{self, Keyring};
 use crate::instruction::{Instruction, JobKind, Key, Mode, Payload};
 use crate::jobs::join::configuration::mask;
+use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::virtual_ip::hooks;
 use crate::jobs::{Job, JobReporter};
 use crate::preflight;
@@ -47,7 +48,7 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
     // when its terminal closes.
     drop(signal(SignalKind::hangup()));
     let (shutdown, at_once) = (CancellationToken::new(), CancellationToken::new());
-    let executor = executor(&args, shutdown.clone());
+    let executor = executor(&args, &settings, shutdown.clone());
     tokio::spawn(cancel_on_signals(shutdown.clone(), at_once.clone()));
     // Notify systemd as soon as the settings are valid: an unreachable server is not a startup
     // failure. This is a no-op without systemd.
@@ -82,7 +83,8 @@ pub(super) async fn simulate() -> ExitCode {
             Ok(settings) => Settings { exclusive: false, ..settings },
             Err(code) => return code,
         };
-        agents.spawn(session::run(settings, executor(&args, CancellationToken::new()), CancellationToken::new()));
+        let executor = executor(&args, &settings, CancellationToken::new());
+        agents.spawn(session::run(settings, executor, CancellationToken::new()));
     }
 }
 
@@ -91,7 +93,7 @@ fn load_settings(args: &RunArgs) -> Result<Settings, ExitCode> {
     read.map_err(|error| exit_with_message(error.exit_code(), &error.to_string()))
 }
 
-fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
+fn executor(args: &RunArgs, settings: &Settings, shutdown: CancellationToken) -> Executor {
     if args.simulate {
         let seed = args.simulate_as.clone().unwrap_or_default();
         let faults = Some(args.place.state_dir.join("simulator.faults"));
@@ -103,7 +105,10 @@ fn executor(args: &RunArgs, shutdown: CancellationToken) -> Executor {
     // The agent tags its child processes with its state directory, which no other agent uses. So
     // after a restart it can find those that it left running.
     let dir = std::path::absolute(&args.place.state_dir).unwrap_or_else(|_| args.place.state_dir.clone());
-    Executor::kubeadm(Arc::new(mk_machine(&args.place, dir.display().to_string()).with_shutdown(shutdown)))
+    let mut kubeadm =
+        Kubeadm::new(Arc::new(mk_machine(&args.place, dir.display().to_string()).with_shutdown(shutdown)));
+    kubeadm.no_privileged_settings = settings.no_privileged_settings;
+    Executor::Kubeadm(kubeadm)
 }
 
 /// Creates an executor for subcommands that a user runs by hand. Its preflight checks use the
@@ -218,7 +223,7 @@ async fn render_plan(args: &RunArgs, settings: &Settings) -> Result<Option<Strin
     let progress = JournalFile::in_dir(&settings.state_dir).load()?.join_progress();
     // No requirements are set: a report that passed against outdated ones could make the server
     // release secrets.
-    let preflight = executor(args, CancellationToken::new()).preflight(progress, None).await;
+    let preflight = executor(args, settings, CancellationToken::new()).preflight(progress, None).await;
     let message = first_instruction(settings, &keyring, &identity, &preflight).await?;
     let instruction = wire::instruction(message).map_err(|error| Error::Failed { message: error.to_string() })?;
     let sealing = keyring.sealing()?;

@@ -71,9 +71,9 @@ pub enum SettingsError {
     /// A label is not of the form `key=value`.
     #[error("invalid label \"{0}\": use k=v,k=v")]
     Labels(String),
-    /// The value of `no-etcd-tunnel` is not a boolean.
-    #[error("invalid value \"{0}\" for no-etcd-tunnel: use true or false")]
-    NoEtcdTunnel(String),
+    /// The setting with this name has this value, which is not a boolean.
+    #[error("invalid value \"{1}\" for {0}: use true or false")]
+    NotBoolean(String, String),
     /// The token was passed as a command-line argument, which is insecure.
     #[error(
         "--token is not accepted, because every local user can read process arguments: use `echo TOKEN | \
@@ -107,7 +107,7 @@ impl SettingsError {
             | Self::Pin(_)
             | Self::Role(_)
             | Self::Labels(_)
-            | Self::NoEtcdTunnel(_)
+            | Self::NotBoolean(..)
             | Self::Token { .. }
             | Self::File { .. } => 3,
         }
@@ -141,7 +141,7 @@ impl SettingsSources {
             .and(servers(&enrolment, self))
             .and(pin(&enrolment, self))
             .and(requested(&enrolment, self))?;
-        no_etcd_tunnel(&enrolment, self).map(drop)
+        no_etcd_tunnel(&enrolment, self).and(no_privileged_settings(&enrolment, self)).map(drop)
     }
 
     /// Returns a setting's value from the highest-priority source that defines it. In order of
@@ -226,8 +226,11 @@ pub(super) fn install_settings(
 ) -> Result<Option<(FileSettings, Option<Token>)>, SettingsError> {
     let sources = SettingsSources::default();
     let token = sources.token(enrolment)?;
-    let has_wishes =
-        enrolment.role.is_some() || enrolment.node.is_some() || enrolment.labels.is_some() || enrolment.no_etcd_tunnel;
+    let has_wishes = enrolment.role.is_some()
+        || enrolment.node.is_some()
+        || enrolment.labels.is_some()
+        || enrolment.no_etcd_tunnel
+        || enrolment.no_privileged_settings;
     if enrolment.server.is_empty() && enrolment.ca_hash.is_none() && token.is_none() && !has_wishes {
         return Ok(None);
     }
@@ -239,6 +242,7 @@ pub(super) fn install_settings(
         labels: enrolment.labels.clone(),
         tpm: None,
         no_etcd_tunnel: enrolment.no_etcd_tunnel.then_some(true),
+        no_privileged_settings: enrolment.no_privileged_settings.then_some(true),
         token_file: None,
     };
     requested(enrolment, &sources)?;
@@ -256,6 +260,7 @@ pub(super) fn settings(args: &RunArgs, sources: &SettingsSources) -> Result<Sett
             let mut file = read_file(&args.place.state_dir.join(SAVED_SETTINGS_FILE))?;
             // A restriction in the settings file applies even if that file names no server.
             file.no_etcd_tunnel = sources.file.no_etcd_tunnel.or(file.no_etcd_tunnel);
+            file.no_privileged_settings = sources.file.no_privileged_settings.or(file.no_privileged_settings);
             settings_from(args, &SettingsSources { file, ..sources.clone() })
         }
         settings => settings,
@@ -284,6 +289,7 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
         requested: requested(&args.told, sources)?,
         device_key: device_key_locations(args, sources, identity::is_ephemeral),
         no_etcd_tunnel: no_etcd_tunnel(&args.told, sources)?,
+        no_privileged_settings: no_privileged_settings(&args.told, sources)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
 }
@@ -340,12 +346,21 @@ fn requested(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<Req
 }
 
 fn no_etcd_tunnel(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<bool, SettingsError> {
-    let (flag, file) =
-        (enrolment.no_etcd_tunnel.then(|| "true".into()), sources.file.no_etcd_tunnel.map(|it| it.to_string()));
-    match sources.pick(flag, "no_etcd_tunnel", "no-etcd-tunnel", file.as_ref()).as_deref() {
+    switch("no_etcd_tunnel", [enrolment.no_etcd_tunnel.then_some(true), sources.file.no_etcd_tunnel], sources)
+}
+
+fn no_privileged_settings(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<bool, SettingsError> {
+    let given = [enrolment.no_privileged_settings.then_some(true), sources.file.no_privileged_settings];
+    switch("no_privileged_settings", given, sources)
+}
+
+/// Resolves the boolean setting `name`. `given` holds its values on the command line and in the file.
+fn switch(name: &str, given: [Option<bool>; 2], sources: &SettingsSources) -> Result<bool, SettingsError> {
+    let ([flag, file], dashed) = (given.map(|value| value.map(|it| it.to_string())), name.replace('_', "-"));
+    match sources.pick(flag, name, &dashed, file.as_ref()).as_deref() {
         Some("true" | "1") => Ok(true),
         Some("false" | "0") | None => Ok(false),
-        Some(other) => Err(SettingsError::NoEtcdTunnel(other.to_owned())),
+        Some(other) => Err(SettingsError::NotBoolean(dashed, other.to_owned())),
     }
 }
 

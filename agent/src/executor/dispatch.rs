@@ -42,7 +42,10 @@ impl Kubeadm {
             JobKind::Reset => Box::pin(self.reset_on_demand(&job, reporter)).await,
             JobKind::ReconcileControlPlane => Box::pin(self.repair_cas(&job, reporter)).await,
             JobKind::LeaveControlPlane => Box::pin(self.leave_control_plane(&job, reporter)).await,
-            JobKind::Decommission => Box::pin(self.decommission(&job, reporter)).await,
+            JobKind::Decommission => match Box::pin(self.decommission(&job, reporter)).await {
+                JobResult::Succeeded(seen) => Box::pin(self.remove_host_settings(&job, reporter, seen)).await,
+                other => other,
+            },
             JobKind::CheckVirtualIp => preflight::run_job(self.host.as_ref(), &job).await,
             JobKind::InstallOs => Box::pin(os_install::run(self, &job, reporter)).await,
             JobKind::Inspect => self.inspect(reporter).await,
@@ -64,6 +67,8 @@ impl Kubeadm {
             JobKind::InstallSoftware
             | JobKind::CheckUpdate
             | JobKind::ImportImages
+            | JobKind::PrepareHost
+            | JobKind::UpdateHost
             | JobKind::PrepareImages
             | JobKind::PrepareUpdate
             | JobKind::UpgradeEtcd

@@ -153,6 +153,7 @@ impl SimulatedMachine for Simulator {
             agent_unix_ms: clock::unix_ms(),
             joined,
             join_phases: vec!["etcd-join".to_owned()],
+            host_digest: self.host_digest(),
             ..Preflight::default()
         };
         if joined {

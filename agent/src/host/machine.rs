@@ -15,10 +15,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::output_cache::{OutputCache, is_cacheable};
-use super::proxy::Proxy;
 use super::{
-    Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PodProcess, Tail, Volume, change_hash,
-    clock, disk, process, sockets, static_pods,
+    Call, Entry, EntryKind, Exit, Host, ImagePin, ImageState, OnLine, Output, PROXY_FILE, PodProcess, Proxy, Tail,
+    Volume, change_hash, clock, disk, process, sockets, static_pods,
 };
 
 /// Directories searched for executables after the agent's PATH, because systemd's PATH may lack
@@ -368,7 +367,8 @@ impl Host for Machine {
         // and that of `su` lacks /usr/sbin.
         let search = std::env::join_paths(&self.dirs).map_err(io::Error::other)?;
         let (critical, stop) = (call.is_critical().then(|| self.critical.token()), call.stop.clone());
-        let mut output = process::run(&path, &arguments, (&self.tag, &search), call, on_line).await?;
+        let proxy = if call.downloads() { super::content::read_text(self, PROXY_FILE) } else { String::new().into() };
+        let mut output = process::run(&path, &arguments, (&self.tag, &search, &proxy), call, on_line).await?;
         if self.is_interrupted(&output.exit, critical.is_some()).await {
             // Cancel the whole job, so that it neither cleans up nor reports a failure.
             stop.cancel();

@@ -31,11 +31,12 @@ struct OutputLine {
     text: String,
 }
 
-/// Runs the executable at `path` to completion, with `search` as its PATH.
+/// Runs the executable at `path` to completion, with `search` as its PATH. `variables` holds further
+/// ones as `NAME=VALUE` lines.
 pub(super) async fn run(
     path: &Path,
     arguments: &[String],
-    (tag, search): (&str, &OsStr),
+    (tag, search, variables): (&str, &OsStr, &str),
     mut call: Call,
     on_line: OnLine<'_>,
 ) -> io::Result<Output> {
@@ -44,6 +45,7 @@ pub(super) async fn run(
     }
     let mut child = Command::new(path)
         .args(arguments)
+        .envs(variables.lines().filter_map(|line| line.split_once('=')))
         .env(TAG, tag)
         .env("PATH", search)
         // These variables are only for the agent, and one of them is a credential.

@@ -6,6 +6,7 @@
 
 pub(crate) mod baseline;
 pub(super) mod encryption;
+pub(super) mod host;
 pub(super) mod kubeconfigs;
 pub(crate) mod manifest;
 pub(super) mod render;

@@ -66,6 +66,8 @@ pub struct Kubeadm {
     pub(crate) reboot_cache: Arc<NeedsRestartingCache>,
     /// The state of drift detection, shared by the preflight checks and the update jobs.
     pub(crate) drift: Arc<DriftMonitor>,
+    /// Whether the machine refuses the host settings that amount to root access.
+    pub(crate) no_privileged_settings: bool,
 }
 
 impl Kubeadm {
@@ -78,6 +80,7 @@ impl Kubeadm {
             prefetching: Arc::default(),
             reboot_cache: Arc::default(),
             drift: Arc::default(),
+            no_privileged_settings: false,
         }
     }
 

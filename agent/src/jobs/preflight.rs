@@ -18,6 +18,7 @@ use muster_cluster::facts::WAS_RESET;
 use crate::clients::api;
 use crate::host::commands::{cached_output, mk_call, version_line};
 use crate::host::{Host, manifests};
+use crate::jobs::configuration::host::HostRecord;
 use crate::jobs::kubeadm::{Kubeadm, Scrubber, ca_bundles, change_detection, existing_node, hints, logs};
 use crate::jobs::{reboot, virtual_ip};
 use crate::preflight::{Finding, JoinProgress, NOT_CHECKED, Preflight, Requirements, kubelet_down};
@@ -91,6 +92,7 @@ impl Kubeadm {
             joined: progress.joined && self.is_member(),
             image_archives: change_detection::imported_archives(host),
             join_phases: join_phases(&join_help),
+            host_digest: HostRecord::load(host).digest().to_owned(),
             ..description.clone()
         };
         let of_runtime = runtime::inspect(host, &requirements, &mut report).await;

@@ -19,6 +19,7 @@ pub(super) mod credentials;
 pub(crate) mod encryption;
 mod etcd;
 mod health;
+mod host;
 mod images;
 mod install;
 mod installed;
@@ -150,7 +151,7 @@ pub(crate) async fn take_over(host: &dyn Host) {
 }
 
 impl Kubeadm {
-    /// Runs an update job or `install-software`. The job's argument is a [`Target`].
+    /// Runs an update job, `prepare-host` or `install-software`. The job's argument is a [`Target`].
     pub(crate) async fn upgrade(&self, job: &Job, reporter: &JobReporter) -> JobResult {
         let Some(mut target) = job.argument.update_target().cloned() else {
             return JobResult::Failed(job.wrong_argument());
@@ -169,11 +170,12 @@ impl Kubeadm {
         }
         let outcome = match job.kind {
             JobKind::ImportImages => Box::pin(upgrade.import_images()).await,
+            JobKind::PrepareHost | JobKind::UpdateHost => Box::pin(upgrade.configure_host()).await,
             _ => Box::pin(upgrade.execute()).await,
         };
-        if job.kind == JobKind::InstallSoftware {
+        if job.kind.is_install() {
             // The server would otherwise evaluate a preflight report from before the installation.
-            if outcome.is_ok() {
+            if outcome.is_ok() || job.kind == JobKind::PrepareHost {
                 reporter.send_preflight(Box::pin(self.preflight(JoinProgress::default())).await).await;
             }
         } else if !job.kind.prepares_update() && outcome != Err(JobResult::Stopped) {

@@ -47,7 +47,7 @@ impl Faults {
 }
 
 /// Rejects integers that a `google.protobuf.Struct`, whose numbers are doubles, would round.
-fn check_integers(value: &Value) -> Result<(), String> {
+pub(crate) fn check_integers(value: &Value) -> Result<(), String> {
     match value {
         Value::Array(items) => items.iter().try_for_each(check_integers),
         Value::Object(fields) => fields.values().try_for_each(check_integers),
@@ -119,6 +119,7 @@ impl ClusterSpec {
         }
         self.check_maintenance(&mut faults);
         self.check_files(&mut faults);
+        self.check_hosts(&mut faults);
         crate::addon::check(self.addons.as_deref().unwrap_or_default(), &mut faults);
         for (name, _) in
             self.kubeadm.trees().into_iter().filter(|(_, fields)| !matches!(fields, Value::Null | Value::Object(_)))

@@ -1,8 +1,8 @@
 //! The part of a cluster file that Muster rolls out to a running cluster. See
 //! docs/clusters/change-configuration.md.
 //!
-//! A *generation* is one version of these [`Settings`]. A node applies a generation in 2 parts, its
-//! control plane and its kubelet, and reports a digest of each. It is updated only if a digest
+//! A *generation* is one version of these [`Settings`]. A node applies a generation in 3 parts, its
+//! host, its control plane and its kubelet, and reports a digest of each. It is updated only if a digest
 //! differs.
 
 pub mod config_map;
@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::host::HostLayers;
 use crate::{ClusterSpec, KubeadmFields, Pool, Role, is_default};
 use config_map::{ConfigMapChange, Flag, flags};
 use files::ManagedFile;
@@ -75,6 +76,9 @@ pub struct Settings {
     /// The managed files, sorted by path.
     #[serde(skip_serializing_if = "is_default")]
     pub files: Vec<FileVersion>,
+    /// The settings of the machines' operating system and container runtime, if there are any.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host: Option<Box<HostLayers>>,
 }
 
 /// The settings that kubeadm takes from a node's own configuration instead of a ConfigMap.
@@ -115,6 +119,9 @@ pub struct NodeConfiguration {
     pub control_plane: Part,
     /// The kubelet.
     pub kubelet: Part,
+    /// The generation of the last host settings that a rollout has applied, or 0.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host_generation: u64,
 }
 
 /// The control plane part or the kubelet part of a node's configuration. One job applies one part.
@@ -189,10 +196,10 @@ impl LocalSettings {
 }
 
 impl Settings {
-    /// Extracts the settings from a valid spec. `hash` returns each file's
-    /// [`FileVersion::content_hash`].
+    /// Extracts the settings from a valid spec. `hash` returns the [`FileVersion::content_hash`] of
+    /// the content with one of the [`ClusterSpec::content_keys`].
     #[must_use]
-    pub fn from_spec(spec: &ClusterSpec, hash: impl Fn(&ManagedFile) -> u64) -> Self {
+    pub fn from_spec(spec: &ClusterSpec, hash: impl Fn(&str) -> u64) -> Self {
         let mut cluster = select(&spec.kubeadm.cluster, &[&CONTROL_PLANE_FIELDS[..], &DEFERRED_FIELDS].concat());
         // The location of the cluster's data is never rolled out.
         for (parent, name) in [("/etcd", "external"), ("/etcd/local", "dataDir")] {
@@ -202,7 +209,7 @@ impl Settings {
             path: file.path.clone(),
             mode: file.permissions(),
             pools: file.pools.clone(),
-            content_hash: hash(file),
+            content_hash: hash(&file.path),
         };
         let mut files: Vec<FileVersion> = spec.files.iter().map(version).collect();
         files.sort_by(|one, other| one.path.cmp(&other.path));
@@ -218,6 +225,7 @@ impl Settings {
             worker: LocalSettings::for_role(&spec.kubeadm, Role::Worker),
             pools: pools.map(|pool| (pool.name.clone(), pool.kubelet.clone())).collect(),
             files,
+            host: HostLayers::from_spec(spec, hash),
         }
     }
 
@@ -282,7 +290,13 @@ impl Settings {
             Role::ControlPlane => part(select(&self.cluster, &CONTROL_PLANE_FIELDS), &of_pods),
             Role::Worker => Part::default(),
         };
-        NodeConfiguration { node_name: String::new(), endpoint: self.endpoint.clone(), control_plane, kubelet }
+        NodeConfiguration {
+            node_name: String::new(),
+            endpoint: self.endpoint.clone(),
+            control_plane,
+            kubelet,
+            host_generation: 0,
+        }
     }
 }
 
@@ -300,7 +314,7 @@ fn select(object: &Value, names: &[&str]) -> Value {
     fields.map(|(name, value)| (name.clone(), value.clone())).collect::<serde_json::Map<_, _>>().into()
 }
 
-fn digest(settings: Value) -> String {
+pub(crate) fn digest(settings: Value) -> String {
     fn is_empty(value: &Value) -> bool {
         value.is_null()
             || value == ""

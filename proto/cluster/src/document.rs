@@ -181,6 +181,9 @@ impl ClusterSpec {
                 usage.add(fields, 0, 0).map_err(|fault| within(&format!("spec.pools[{at}].{name}"), fault))?;
             }
         }
+        for (field, host) in self.host_settings() {
+            usage.add(&host.sysctls, 0, 0).map_err(|fault| within(&format!("{field}.sysctls"), fault))?;
+        }
         Ok(())
     }
 }

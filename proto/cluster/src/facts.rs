@@ -181,6 +181,8 @@ fields! {
         control_plane_digest: String = ("", No),
         /// The digest of the kubelet configuration that the node has applied.
         kubelet_digest: String = ("", No),
+        /// The digest of the host settings that the machine has, also before its join.
+        host_digest: String = ("", No),
         /// The API servers that the node's kubeconfigs name, each as `HOST:PORT`. Omits the node's
         /// own API server, unless an administrator's kubeconfig names it.
         api_endpoints: Vec<String> = ("", No),

@@ -97,6 +97,10 @@ pub enum JobKind {
     /// Replaces the kubelet's expired or damaged client certificate with one that a server signs,
     /// and the other credential files that keep the kubelet from starting.
     ReissueKubeletCertificate,
+    /// Applies the host settings before a join.
+    PrepareHost,
+    /// Applies changed host settings to a node, and rolls them back if that fails. Containers keep running.
+    UpdateHost,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -237,6 +241,8 @@ impl JobKind {
             Self::UpgradeEtcd | Self::UpdateControlPlane => (JobScope::Cluster, 45),
             Self::UpdateKubelet | Self::UpdateKubeconfigs | Self::Reboot => (JobScope::Cluster, 15),
             Self::RepairControlPlane => (JobScope::Cluster, 15),
+            // A package may build a kernel module.
+            Self::PrepareHost | Self::UpdateHost => (JobScope::Cluster, 45),
             // `kubeadm reset` may take 5 minutes, and is tried twice.
             Self::LeaveControlPlane | Self::Decommission => (JobScope::Cluster, 15),
             Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false, argument: None }), 5),
@@ -278,6 +284,7 @@ impl JobKind {
             | Self::UpdateControlPlane
             | Self::UpdateKubelet
             | Self::RestartKubelet
+            | Self::UpdateHost
             | Self::Reboot => Some(LockKind::ControlPlane),
             _ => None,
         }
@@ -330,9 +337,9 @@ impl JobKind {
         matches!(self, Self::Init | Self::JoinEtcd | Self::JoinFinish | Self::JoinWhole | Self::Restore)
     }
 
-    /// Returns whether the job installs an operating system or the node software before a join.
+    /// Returns whether the job installs an operating system, its settings or the node software before a join.
     pub const fn is_install(self) -> bool {
-        matches!(self, Self::InstallSoftware | Self::InstallOs)
+        matches!(self, Self::InstallSoftware | Self::InstallOs | Self::PrepareHost)
     }
 
     /// Returns whether the job downloads and checks an update, without changing running components.

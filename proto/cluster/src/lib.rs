@@ -43,6 +43,7 @@ pub mod duration;
 pub mod enums;
 pub mod etcd;
 pub mod facts;
+pub mod host;
 pub mod install;
 pub mod inventory_validation;
 pub mod job;
@@ -66,7 +67,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use cause::Cause;
-pub use check::Fault;
+pub use check::{Fault, Faults};
 pub use enums::{Admission, Certificates, ClusterInfo, CsrApproval, Discovery, KeyAlgorithm, ProviderId, Role};
 pub use facts::{Facts, Preflight};
 pub use job::{JobArgument, JobKind, JobKinds, LockKind};
@@ -102,6 +103,9 @@ pub struct ClusterSpec {
     /// The files that Muster stores encrypted and delivers to nodes, such as an audit policy.
     #[serde(skip_serializing_if = "is_default")]
     pub files: Vec<configuration::files::ManagedFile>,
+    /// The settings of every machine's operating system and container runtime.
+    #[serde(skip_serializing_if = "is_default")]
+    pub host: Box<host::HostSettings>,
     /// Set to `false` to disable hourly etcd snapshots.
     #[serde(skip_serializing_if = "is_default")]
     pub etcd_snapshots: Option<bool>,
@@ -232,6 +236,9 @@ pub struct Pool {
     #[serde(default, skip_serializing_if = "is_default")]
     #[schemars(extend("type" = ["object", "null"]))]
     pub kubelet: Value,
+    /// The host settings that the pool's machines have in addition to the cluster's.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub host: Box<host::HostSettings>,
 }
 
 /// A node that is declared by name in the cluster file.
@@ -250,6 +257,9 @@ pub struct NamedNode {
     /// The selector that the machine must match. Empty if the hardware is not known in advance.
     #[serde(rename = "match", default, skip_serializing_if = "is_default")]
     pub selector: Selector,
+    /// The host settings that the machine has in addition to its pool's.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub host: Box<host::HostSettings>,
 }
 
 /// User-supplied fields that are merged into the generated kubeadm configuration. Each is a JSON
@@ -420,6 +430,7 @@ impl Pool {
             drain: maintenance::drain::DrainOptions::default(),
             health_gate: maintenance::gates::HealthGate::default(),
             kubelet: Value::Null,
+            host: Box::default(),
         }
     }
 }
@@ -428,7 +439,13 @@ impl NamedNode {
     /// Creates a node entry with only a name.
     #[must_use]
     pub fn new(name: NodeName) -> Self {
-        Self { name, address: String::new(), provider_id: String::new(), selector: Selector::default() }
+        Self {
+            name,
+            address: String::new(),
+            provider_id: String::new(),
+            selector: Selector::default(),
+            host: Box::default(),
+        }
     }
 
     /// Returns the configured addresses in order. Yields nothing if the machine chooses its own

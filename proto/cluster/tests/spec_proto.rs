@@ -61,7 +61,7 @@ fn snake_case(name: &str) -> String {
     let (letters, mut snake) = (name.as_bytes(), String::new());
     for (at, letter) in name.char_indices() {
         let is_lower = |at: usize| letters.get(at).is_some_and(u8::is_ascii_lowercase);
-        if letter.is_ascii_uppercase() && (is_lower(at - 1) || is_lower(at + 1)) {
+        if letter.is_ascii_uppercase() && (is_lower(at - 1) || (is_lower(at + 1) && name[at + 1..] != *"s")) {
             snake.push('_');
         }
         snake.push(if letter == '-' { '_' } else { letter.to_ascii_lowercase() });

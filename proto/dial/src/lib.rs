@@ -8,7 +8,8 @@
 //!
 //! If all attempts fail, the [`Error`] reports a [`Fault`] for each address.
 //!
-//! The crate has no proxy support, custom resolver or retries. Callers implement their own backoff.
+//! Connections within a fleet never use a proxy. Those to other services go through [`Egress`].
+//! The crate has no custom resolver or retries. Callers implement their own backoff.
 //!
 //! # Examples
 //!
@@ -29,7 +30,9 @@
 //! ```
 
 mod address_cache;
+mod egress;
 mod error;
+mod proxy;
 mod race;
 mod reserved_port;
 #[cfg(any(test, feature = "testing"))]
@@ -49,7 +52,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 pub use address_cache::deprioritise_last_address;
+pub use egress::Egress;
 pub use error::{Error, Fault};
+pub use proxy::Proxy;
 use race::{Handshake, Race};
 pub use reserved_port::ReservedPort;
 

@@ -37,6 +37,9 @@ pub struct ClusterSpec {
     /// stored ones are kept.
     #[prost(message, repeated, tag = "10")]
     pub addons: ::prost::alloc::vec::Vec<AddonSpec>,
+    /// The settings of every machine's operating system and container runtime.
+    #[prost(message, optional, tag = "11")]
+    pub host: ::core::option::Option<HostSettings>,
 }
 /// An add-on in a cluster file. Paths are relative to that file.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -120,6 +123,50 @@ pub struct HealthGate {
     /// Whether the pool's first updated node must start a new Pod. The default is true.
     #[prost(bool, optional, tag = "3")]
     pub probe: ::core::option::Option<bool>,
+}
+/// The settings of a machine's operating system and container runtime.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct HostSettings {
+    /// The kernel modules to load, now and at each boot.
+    #[prost(string, repeated, tag = "1")]
+    pub kernel_modules: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The packages to install from the machine's own repositories. Muster never uninstalls one.
+    #[prost(string, repeated, tag = "2")]
+    pub packages: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The HTTP proxy of the container runtime, and of the agent's downloads.
+    #[prost(message, optional, tag = "3")]
+    pub proxy: ::core::option::Option<HttpProxy>,
+    /// The mirrors, CAs and credentials of container registries.
+    #[prost(message, repeated, tag = "4")]
+    pub registries: ::prost::alloc::vec::Vec<Registry>,
+    /// The public keys that may log in as root, in the format of `id_ed25519.pub`.
+    #[prost(string, repeated, tag = "5")]
+    pub ssh_keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The values of kernel parameters, such as `vm.max_map_count`: a JSON object or null.
+    #[prost(message, optional, tag = "6")]
+    pub sysctls: ::core::option::Option<crate::Struct>,
+    /// The names or addresses of the NTP servers.
+    #[prost(string, repeated, tag = "7")]
+    pub time_servers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The PEM files with CAs for the system's trust store, relative to the cluster file.
+    #[prost(string, repeated, tag = "8")]
+    pub trusted_cas: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// An HTTP proxy.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HttpProxy {
+    /// The domains, addresses and subnets to reach directly. Muster adds those of the cluster.
+    #[prost(string, repeated, tag = "1")]
+    pub no_proxy: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The file with the user's password, relative to the cluster file. Muster stores its content sealed.
+    #[prost(string, tag = "2")]
+    pub password_file: ::prost::alloc::string::String,
+    /// The proxy's URL without credentials, such as `<http://proxy.example.org:3128`.>
+    #[prost(string, tag = "3")]
+    pub url: ::prost::alloc::string::String,
+    /// The user, if the proxy needs Basic authentication.
+    #[prost(string, tag = "4")]
+    pub username: ::prost::alloc::string::String,
 }
 /// What the agent installs on a pool's machines after their approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -231,6 +278,9 @@ pub struct NamedNode {
     /// The `providerID` in the cloud provider's format. If empty, the pool's setting applies.
     #[prost(string, tag = "4")]
     pub provider_id: ::prost::alloc::string::String,
+    /// The host settings that the machine has in addition to its pool's.
+    #[prost(message, optional, tag = "5")]
+    pub host: ::core::option::Option<HostSettings>,
 }
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).
@@ -338,6 +388,29 @@ pub struct Pool {
     /// rollout stops.
     #[prost(uint32, tag = "21")]
     pub max_failed: u32,
+    /// The host settings that the pool's machines have in addition to the cluster's.
+    #[prost(message, optional, tag = "22")]
+    pub host: ::core::option::Option<HostSettings>,
+}
+/// The settings of one container registry.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Registry {
+    /// The PEM file with the registry's CAs, relative to the cluster file.
+    #[prost(string, tag = "1")]
+    pub ca: ::prost::alloc::string::String,
+    /// The URLs to try before the registry itself, in order. A mirror gets its CA and credentials from
+    /// the entry that has its host as the `name`.
+    #[prost(string, repeated, tag = "2")]
+    pub mirrors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The registry as image names have it, such as `docker.io` or `registry.example.org:5000`.
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
+    /// The file with the user's password, relative to the cluster file. Muster stores its content sealed.
+    #[prost(string, tag = "4")]
+    pub password_file: ::prost::alloc::string::String,
+    /// The user that pulls images.
+    #[prost(string, tag = "5")]
+    pub username: ::prost::alloc::string::String,
 }
 /// Selects machines by the hardware details that they report, such as a serial number or MAC
 /// address. A machine must match every field that is set.

@@ -212,6 +212,9 @@ impl serde::Serialize for ClusterSpec {
         if !self.addons.is_empty() {
             len += 1;
         }
+        if self.host.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ClusterSpec", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -243,6 +246,9 @@ impl serde::Serialize for ClusterSpec {
         if !self.addons.is_empty() {
             struct_ser.serialize_field("addons", &self.addons)?;
         }
+        if let Some(v) = self.host.as_ref() {
+            struct_ser.serialize_field("host", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -265,6 +271,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             "name",
             "pools",
             "addons",
+            "host",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -279,6 +286,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             Name,
             Pools,
             Addons,
+            Host,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -310,6 +318,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             "name" => Ok(GeneratedField::Name),
                             "pools" => Ok(GeneratedField::Pools),
                             "addons" => Ok(GeneratedField::Addons),
+                            "host" => Ok(GeneratedField::Host),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -339,6 +348,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                 let mut name__ = None;
                 let mut pools__ = None;
                 let mut addons__ = None;
+                let mut host__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -401,6 +411,12 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             }
                             addons__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Host => {
+                            if host__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("host"));
+                            }
+                            host__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(ClusterSpec {
@@ -414,6 +430,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                     name: name__.unwrap_or_default(),
                     pools: pools__.unwrap_or_default(),
                     addons: addons__.unwrap_or_default(),
+                    host: host__,
                 })
             }
         }
@@ -902,6 +919,364 @@ impl<'de> serde::Deserialize<'de> for HealthGate {
             }
         }
         deserializer.deserialize_struct("muster.cluster.v1.HealthGate", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for HostSettings {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.kernel_modules.is_empty() {
+            len += 1;
+        }
+        if !self.packages.is_empty() {
+            len += 1;
+        }
+        if self.proxy.is_some() {
+            len += 1;
+        }
+        if !self.registries.is_empty() {
+            len += 1;
+        }
+        if !self.ssh_keys.is_empty() {
+            len += 1;
+        }
+        if self.sysctls.is_some() {
+            len += 1;
+        }
+        if !self.time_servers.is_empty() {
+            len += 1;
+        }
+        if !self.trusted_cas.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HostSettings", len)?;
+        if !self.kernel_modules.is_empty() {
+            struct_ser.serialize_field("kernelModules", &self.kernel_modules)?;
+        }
+        if !self.packages.is_empty() {
+            struct_ser.serialize_field("packages", &self.packages)?;
+        }
+        if let Some(v) = self.proxy.as_ref() {
+            struct_ser.serialize_field("proxy", v)?;
+        }
+        if !self.registries.is_empty() {
+            struct_ser.serialize_field("registries", &self.registries)?;
+        }
+        if !self.ssh_keys.is_empty() {
+            struct_ser.serialize_field("sshKeys", &self.ssh_keys)?;
+        }
+        if let Some(v) = self.sysctls.as_ref() {
+            struct_ser.serialize_field("sysctls", v)?;
+        }
+        if !self.time_servers.is_empty() {
+            struct_ser.serialize_field("timeServers", &self.time_servers)?;
+        }
+        if !self.trusted_cas.is_empty() {
+            struct_ser.serialize_field("trustedCAs", &self.trusted_cas)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for HostSettings {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "kernel_modules",
+            "kernelModules",
+            "packages",
+            "proxy",
+            "registries",
+            "ssh_keys",
+            "sshKeys",
+            "sysctls",
+            "time_servers",
+            "timeServers",
+            "trusted_cas",
+            "trustedCAs",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            KernelModules,
+            Packages,
+            Proxy,
+            Registries,
+            SshKeys,
+            Sysctls,
+            TimeServers,
+            TrustedCas,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "kernelModules" | "kernel_modules" => Ok(GeneratedField::KernelModules),
+                            "packages" => Ok(GeneratedField::Packages),
+                            "proxy" => Ok(GeneratedField::Proxy),
+                            "registries" => Ok(GeneratedField::Registries),
+                            "sshKeys" | "ssh_keys" => Ok(GeneratedField::SshKeys),
+                            "sysctls" => Ok(GeneratedField::Sysctls),
+                            "timeServers" | "time_servers" => Ok(GeneratedField::TimeServers),
+                            "trustedCAs" | "trusted_cas" => Ok(GeneratedField::TrustedCas),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = HostSettings;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.HostSettings")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<HostSettings, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut kernel_modules__ = None;
+                let mut packages__ = None;
+                let mut proxy__ = None;
+                let mut registries__ = None;
+                let mut ssh_keys__ = None;
+                let mut sysctls__ = None;
+                let mut time_servers__ = None;
+                let mut trusted_cas__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::KernelModules => {
+                            if kernel_modules__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kernelModules"));
+                            }
+                            kernel_modules__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Packages => {
+                            if packages__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("packages"));
+                            }
+                            packages__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Proxy => {
+                            if proxy__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("proxy"));
+                            }
+                            proxy__ = map_.next_value()?;
+                        }
+                        GeneratedField::Registries => {
+                            if registries__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("registries"));
+                            }
+                            registries__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::SshKeys => {
+                            if ssh_keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sshKeys"));
+                            }
+                            ssh_keys__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Sysctls => {
+                            if sysctls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sysctls"));
+                            }
+                            sysctls__ = map_.next_value()?;
+                        }
+                        GeneratedField::TimeServers => {
+                            if time_servers__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("timeServers"));
+                            }
+                            time_servers__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::TrustedCas => {
+                            if trusted_cas__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("trustedCAs"));
+                            }
+                            trusted_cas__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(HostSettings {
+                    kernel_modules: kernel_modules__.unwrap_or_default(),
+                    packages: packages__.unwrap_or_default(),
+                    proxy: proxy__,
+                    registries: registries__.unwrap_or_default(),
+                    ssh_keys: ssh_keys__.unwrap_or_default(),
+                    sysctls: sysctls__,
+                    time_servers: time_servers__.unwrap_or_default(),
+                    trusted_cas: trusted_cas__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.HostSettings", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for HttpProxy {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.no_proxy.is_empty() {
+            len += 1;
+        }
+        if !self.password_file.is_empty() {
+            len += 1;
+        }
+        if !self.url.is_empty() {
+            len += 1;
+        }
+        if !self.username.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HttpProxy", len)?;
+        if !self.no_proxy.is_empty() {
+            struct_ser.serialize_field("noProxy", &self.no_proxy)?;
+        }
+        if !self.password_file.is_empty() {
+            struct_ser.serialize_field("passwordFile", &self.password_file)?;
+        }
+        if !self.url.is_empty() {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        if !self.username.is_empty() {
+            struct_ser.serialize_field("username", &self.username)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for HttpProxy {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "no_proxy",
+            "noProxy",
+            "password_file",
+            "passwordFile",
+            "url",
+            "username",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NoProxy,
+            PasswordFile,
+            Url,
+            Username,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "noProxy" | "no_proxy" => Ok(GeneratedField::NoProxy),
+                            "passwordFile" | "password_file" => Ok(GeneratedField::PasswordFile),
+                            "url" => Ok(GeneratedField::Url),
+                            "username" => Ok(GeneratedField::Username),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = HttpProxy;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.HttpProxy")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<HttpProxy, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut no_proxy__ = None;
+                let mut password_file__ = None;
+                let mut url__ = None;
+                let mut username__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NoProxy => {
+                            if no_proxy__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("noProxy"));
+                            }
+                            no_proxy__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PasswordFile => {
+                            if password_file__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("passwordFile"));
+                            }
+                            password_file__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Username => {
+                            if username__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("username"));
+                            }
+                            username__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(HttpProxy {
+                    no_proxy: no_proxy__.unwrap_or_default(),
+                    password_file: password_file__.unwrap_or_default(),
+                    url: url__.unwrap_or_default(),
+                    username: username__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.HttpProxy", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Install {
@@ -1603,6 +1978,9 @@ impl serde::Serialize for NamedNode {
         if !self.provider_id.is_empty() {
             len += 1;
         }
+        if self.host.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.NamedNode", len)?;
         if !self.address.is_empty() {
             struct_ser.serialize_field("address", &self.address)?;
@@ -1615,6 +1993,9 @@ impl serde::Serialize for NamedNode {
         }
         if !self.provider_id.is_empty() {
             struct_ser.serialize_field("providerID", &self.provider_id)?;
+        }
+        if let Some(v) = self.host.as_ref() {
+            struct_ser.serialize_field("host", v)?;
         }
         struct_ser.end()
     }
@@ -1631,6 +2012,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             "name",
             "provider_id",
             "providerID",
+            "host",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1639,6 +2021,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             Match,
             Name,
             ProviderId,
+            Host,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1664,6 +2047,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                             "match" => Ok(GeneratedField::Match),
                             "name" => Ok(GeneratedField::Name),
                             "providerID" | "provider_id" => Ok(GeneratedField::ProviderId),
+                            "host" => Ok(GeneratedField::Host),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1687,6 +2071,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                 let mut r#match__ = None;
                 let mut name__ = None;
                 let mut provider_id__ = None;
+                let mut host__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Address => {
@@ -1713,6 +2098,12 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                             }
                             provider_id__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Host => {
+                            if host__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("host"));
+                            }
+                            host__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(NamedNode {
@@ -1720,6 +2111,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                     r#match: r#match__,
                     name: name__.unwrap_or_default(),
                     provider_id: provider_id__.unwrap_or_default(),
+                    host: host__,
                 })
             }
         }
@@ -2014,6 +2406,9 @@ impl serde::Serialize for Pool {
         if self.max_failed != 0 {
             len += 1;
         }
+        if self.host.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Pool", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -2078,6 +2473,9 @@ impl serde::Serialize for Pool {
         if self.max_failed != 0 {
             struct_ser.serialize_field("maxFailed", &self.max_failed)?;
         }
+        if let Some(v) = self.host.as_ref() {
+            struct_ser.serialize_field("host", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -2115,6 +2513,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             "install",
             "max_failed",
             "maxFailed",
+            "host",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2140,6 +2539,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             UnsafeSkipCaVerification,
             Install,
             MaxFailed,
+            Host,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2182,6 +2582,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             "unsafeSkipCAVerification" | "unsafe_skip_ca_verification" => Ok(GeneratedField::UnsafeSkipCaVerification),
                             "install" => Ok(GeneratedField::Install),
                             "maxFailed" | "max_failed" => Ok(GeneratedField::MaxFailed),
+                            "host" => Ok(GeneratedField::Host),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2222,6 +2623,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                 let mut unsafe_skip_ca_verification__ = None;
                 let mut install__ = None;
                 let mut max_failed__ = None;
+                let mut host__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -2356,6 +2758,12 @@ impl<'de> serde::Deserialize<'de> for Pool {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::Host => {
+                            if host__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("host"));
+                            }
+                            host__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Pool {
@@ -2380,10 +2788,171 @@ impl<'de> serde::Deserialize<'de> for Pool {
                     unsafe_skip_ca_verification: unsafe_skip_ca_verification__.unwrap_or_default(),
                     install: install__,
                     max_failed: max_failed__.unwrap_or_default(),
+                    host: host__,
                 })
             }
         }
         deserializer.deserialize_struct("muster.cluster.v1.Pool", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Registry {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if !self.ca.is_empty() {
+            len += 1;
+        }
+        if !self.mirrors.is_empty() {
+            len += 1;
+        }
+        if !self.name.is_empty() {
+            len += 1;
+        }
+        if !self.password_file.is_empty() {
+            len += 1;
+        }
+        if !self.username.is_empty() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Registry", len)?;
+        if !self.ca.is_empty() {
+            struct_ser.serialize_field("ca", &self.ca)?;
+        }
+        if !self.mirrors.is_empty() {
+            struct_ser.serialize_field("mirrors", &self.mirrors)?;
+        }
+        if !self.name.is_empty() {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if !self.password_file.is_empty() {
+            struct_ser.serialize_field("passwordFile", &self.password_file)?;
+        }
+        if !self.username.is_empty() {
+            struct_ser.serialize_field("username", &self.username)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Registry {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "ca",
+            "mirrors",
+            "name",
+            "password_file",
+            "passwordFile",
+            "username",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Ca,
+            Mirrors,
+            Name,
+            PasswordFile,
+            Username,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "ca" => Ok(GeneratedField::Ca),
+                            "mirrors" => Ok(GeneratedField::Mirrors),
+                            "name" => Ok(GeneratedField::Name),
+                            "passwordFile" | "password_file" => Ok(GeneratedField::PasswordFile),
+                            "username" => Ok(GeneratedField::Username),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Registry;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.cluster.v1.Registry")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Registry, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut ca__ = None;
+                let mut mirrors__ = None;
+                let mut name__ = None;
+                let mut password_file__ = None;
+                let mut username__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Ca => {
+                            if ca__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ca"));
+                            }
+                            ca__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Mirrors => {
+                            if mirrors__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mirrors"));
+                            }
+                            mirrors__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PasswordFile => {
+                            if password_file__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("passwordFile"));
+                            }
+                            password_file__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Username => {
+                            if username__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("username"));
+                            }
+                            username__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Registry {
+                    ca: ca__.unwrap_or_default(),
+                    mirrors: mirrors__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    password_file: password_file__.unwrap_or_default(),
+                    username: username__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.cluster.v1.Registry", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Selector {

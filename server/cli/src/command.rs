@@ -101,7 +101,7 @@ pub(super) async fn run(
                 Command::Kubeconfig(args) => {
                     Box::pin(kubeconfig::run(&args, (globals, environment), &context, &session, console)).await
                 }
-                command => call(command, &session, globals, console).await,
+                command => Box::pin(call(command, &session, globals, console)).await,
             };
             if let Err(error) = context::learn(globals, environment, &session.last_response_metadata(), &session.url())
             {
@@ -174,7 +174,7 @@ pub(crate) async fn call(
         Command::Wait(args) => wait::run(&args, session, globals, console).await,
         Command::Events(args) => events::run(&args, session, cluster, console).await,
         Command::Logs(args) => events::logs(&args, session, cluster, console).await,
-        Command::Node(command) => node::run(command, session, cluster, console).await,
+        Command::Node(command) => Box::pin(node::run(command, session, cluster, console)).await,
         Command::Ca(command) => ca::run(&command, session, console).await,
         Command::Server(command) => server::run(command, session, console).await,
         Command::Etcd(command) => etcd::run(command, session, cluster, console).await,

@@ -31,6 +31,8 @@ pub enum Effect {
     /// The API servers get new certificates, and then the kubelets and kube-proxy restart. No node
     /// is drained.
     EndpointChange,
+    /// The affected machines get new host settings. No node is drained.
+    HostUpdate,
     /// Muster cannot apply the change to a running cluster.
     Immutable,
 }
@@ -45,6 +47,7 @@ impl fmt::Display for Effect {
             Self::FullRestart => "control-plane restart, kubelet restart",
             Self::ProxyRestart => "kube-proxy restart",
             Self::EndpointChange => "control-plane, kubelet and kube-proxy restart, without drains",
+            Self::HostUpdate => "host update, without drains",
             Self::Immutable => "immutable",
         })
     }
@@ -78,6 +81,9 @@ fn below<'a>(path: &'a str, parent: &str) -> Option<&'a str> {
 /// tells whether a pool has joined nodes.
 pub fn effect(line: &str, old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn Fn(&str) -> bool) -> Effect {
     let (path, values) = line.split_once(": ").unwrap_or((line, ""));
+    if muster_cluster::host::is_host_field(path) {
+        return Effect::HostUpdate;
+    }
     let item = |list: &str| path.strip_prefix(list)?.split_once(']');
     if let Some((file, field)) = item("spec.files[") {
         let is_moved = field == ".source" && !values.contains("(none)");

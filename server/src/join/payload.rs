@@ -4,6 +4,7 @@
 //! before building it, and encrypts it with that node's key.
 
 mod configuration;
+mod host;
 mod init;
 mod join;
 mod node_inputs;
@@ -74,14 +75,16 @@ struct Records {
 /// Checks whether a job has a payload.
 pub(super) fn is_needed(job: &Job) -> bool {
     job.kind.is_join_call()
-        || matches!(job.kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore)
+        || matches!(job.kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore | JobKind::PrepareHost)
         || configuration::target(&job.input).is_some()
 }
 
 /// Builds the payload for one job of a node.
 pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Payload> {
     let records = records(server, node, job)?;
-    if let Some(target) = configuration::target(&records.job.input) {
+    if matches!(records.job.kind, JobKind::PrepareHost | JobKind::UpdateHost) {
+        return host::render(server, &records);
+    } else if let Some(target) = configuration::target(&records.job.input) {
         return configuration::render(server, &records, target);
     }
     let mut payload = match records.job.kind {

@@ -27,7 +27,7 @@ pub(crate) struct NextGenerations {
     /// The configuration versions to roll out, in order. Empty if all settings and files are
     /// unchanged.
     pub(crate) generations: Vec<Generation>,
-    /// The paths of the existing files whose content changes.
+    /// The [`ClusterSpec::content_keys`] of the existing files whose content changes.
     pub(crate) changed_files: Vec<String>,
     /// The encryption keys that the spec removes. The caller must verify that no object in etcd is
     /// still encrypted with one of them.
@@ -97,12 +97,25 @@ fn content_hash(key: &hmac::Key, content: &str) -> u64 {
 /// # Errors
 /// Returns [`OperationError::Invalid`] otherwise.
 fn check_contents(spec: &ClusterSpec, contents: &Contents) -> Result<(), OperationError> {
+    for source in spec.host_sources() {
+        let missing = || {
+            Err(format!(
+                "the content of {} is not stored: name a local file, and run `muster cluster apply`",
+                source.path
+            ))
+        };
+        // A comparison sends no content for the files that its user lacks.
+        let checked = contents
+            .get(&source.key())
+            .map_or_else(missing, |it| if it.is_empty() { Ok(()) } else { source.kind.check(it) });
+        checked.map_err(|problem| OperationError::invalid(&source.field, problem))?;
+    }
     let problem = if let Some(file) = spec.files.iter().find(|file| !contents.contains_key(&file.path)) {
         format!(
             "the request has no content for {}: set its `source` to a local file, and run `muster cluster apply`",
             file.path
         )
-    } else if contents.len() > spec.files.len() {
+    } else if contents.len() > spec.content_keys().len() {
         "the request has content for a file that the spec does not list".to_owned()
     } else if contents.values().map(|content| content.len()).sum::<usize>() > FILES_BYTES_MAX {
         format!("the files exceed {} KiB in total", FILES_BYTES_MAX / 1024)
@@ -154,7 +167,8 @@ pub(crate) fn next(
     let stored = configuration.generations().map(|it| Ok((it, open(sealer, cluster, it)?)));
     let stored = stored.collect::<anyhow::Result<Vec<(&Generation, Contents)>>>()?;
     let before = || stored.last().into_iter().flat_map(|(_, contents)| contents);
-    for (path, content) in before().filter(|(path, _)| spec.files.iter().any(|file| file.path == **path)) {
+    let keys = spec.content_keys();
+    for (path, content) in before().filter(|(path, _)| keys.contains(*path)) {
         contents.entry(path.clone()).or_insert_with(|| content.clone());
     }
     let contents = &contents;
@@ -162,7 +176,7 @@ pub(crate) fn next(
     let key =
         hmac::Key::new(hmac::HMAC_SHA256, &Secret::FileHashKey(&cluster.id).open(sealer, &cluster.file_hash_key)?);
     let settings = |contents: &Contents| {
-        Settings::from_spec(spec, |file| contents.get(&file.path).map_or(0, |content| content_hash(&key, content)))
+        Settings::from_spec(spec, |name| contents.get(name).map_or(0, |content| content_hash(&key, content)))
             .with_former_endpoints(&observed.used_endpoints)
     };
     let (desired, wanted) = (configuration.desired(), settings(contents));

@@ -72,8 +72,9 @@ impl Collector {
         let uri = endpoint.parse().ok().filter(|uri: &Uri| uri.scheme_str() == Some("http"));
         let uri = uri.ok_or_else(|| ExporterBuildError::InvalidConfiguration("expected http://HOST:PORT".into()))?;
         let connector = Connector::new(|uri: Uri| async move {
-            let authority = muster_dial::authority(uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80));
-            muster_dial::tcp(&authority, EXPORT_TIMEOUT / 2).await.map_err(std::io::Error::other)
+            // gRPC clients use this variable even without TLS.
+            let egress = muster_dial::Egress::from_process("HTTPS_PROXY");
+            egress.tcp(uri.host().unwrap_or_default(), uri.port_u16().unwrap_or(80), EXPORT_TIMEOUT / 2).await
         });
         let channel = connector.connect_lazy(&Endpoint::from(uri).timeout(EXPORT_TIMEOUT));
         let exporter = opentelemetry_otlp::SpanExporter::builder().with_tonic().with_channel(channel).build()?;

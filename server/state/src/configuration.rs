@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use muster_cluster::{
     condition::ConditionStatus::{False, True, Unknown},
     configuration::{
-        NodeConfiguration,
+        NodeConfiguration, Settings,
         difference::{Component, Difference},
         encryption::Encryption,
         endpoint,
@@ -28,6 +28,7 @@ use crate::{
 
 /// The parts of a node's configuration that need an update.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the parts are independent")]
 pub struct Parts {
     /// The static Pods and their certificates.
     pub control_plane: bool,
@@ -35,11 +36,18 @@ pub struct Parts {
     pub kubelet: bool,
     /// The kubeconfigs, because one names a former control plane endpoint.
     pub kubeconfigs: bool,
+    /// The host settings.
+    pub host: bool,
 }
 
 impl Parts {
     /// Checks whether any part of the node needs an update.
     pub fn any(self) -> bool {
+        self.host || self.restarts_components()
+    }
+
+    /// Checks whether a component of Kubernetes needs an update.
+    pub fn restarts_components(self) -> bool {
         self.control_plane || self.kubelet || self.kubeconfigs
     }
 }
@@ -50,15 +58,27 @@ impl Parts {
 pub struct Expected<'a> {
     /// The configurations by pool name.
     pools: BTreeMap<&'a str, NodeConfiguration>,
-    former_endpoints: BTreeSet<String>,
+    /// The digests of the pools' host settings, by pool name.
+    hosts: BTreeMap<&'a str, String>,
+    settings: &'a Settings,
 }
 
 impl<'a> Expected<'a> {
     /// Computes the configurations of all pools of `cluster` at `generation`.
-    pub fn new(cluster: &'a Cluster, generation: &Generation) -> Self {
+    pub fn new(cluster: &'a Cluster, generation: &'a Generation) -> Self {
         let of_pool = |pool: &'a Pool| (pool.name.as_str(), generation.settings.for_node(generation.number, pool));
         let pools = cluster.spec.pools.iter().map(of_pool).collect();
-        Self { pools, former_endpoints: generation.settings.former_endpoints.clone() }
+        let settings = &generation.settings;
+        let hosts = cluster.spec.pools.iter().map(|pool| (pool.name.as_str(), settings.host_digest(&pool.name, "")));
+        Self { pools, hosts: hosts.collect(), settings }
+    }
+
+    fn has_host_settings(&self, node: &Node) -> bool {
+        let Some((place, report)) = node.placement().zip(node.preflight.as_ref()) else { return true };
+        if self.settings.has_own_host_settings(place.name.as_str()) {
+            return node.has_host_settings(self.settings);
+        }
+        self.hosts.get(place.pool.as_str()) == Some(&report.host_digest)
     }
 
     fn get(&self, node: &Node) -> Option<&NodeConfiguration> {
@@ -72,13 +92,15 @@ impl<'a> Expected<'a> {
         let Some((expected, report)) = self.get(node).zip(node.preflight.as_ref()).filter(|_| node.has_joined()) else {
             return Parts::default();
         };
+        let drift = || report.drift.iter().filter(|_| overwrite_drift);
         let has_drift =
-            |kubelet| overwrite_drift && report.drift.iter().any(|it| self.is_of_kubelet(node, it) == kubelet);
+            |kubelet| drift().any(|it| it.component != Component::Host && self.is_of_kubelet(node, it) == kubelet);
         Parts {
             control_plane: node.is_control_plane()
                 && (report.control_plane_digest != expected.control_plane.digest || has_drift(false)),
             kubelet: report.kubelet_digest != expected.kubelet.digest || has_drift(true),
-            kubeconfigs: node.uses_any(&self.former_endpoints),
+            kubeconfigs: node.uses_any(&self.settings.former_endpoints),
+            host: !self.has_host_settings(node) || drift().any(|it| it.component == Component::Host),
         }
     }
 
@@ -104,6 +126,7 @@ impl Digests {
             entry.or_insert_with(|| cluster.configuration_of(node, generation)).as_ref().is_some_and(|it| {
                 it.control_plane.digest == report.control_plane_digest && it.kubelet.digest == report.kubelet_digest
             }) && !node.uses_any(&generation.settings.former_endpoints)
+                && node.has_host_settings(&generation.settings)
         };
         cluster.configuration.generations().filter(runs).last().map_or(report.generation, |it| it.number)
     }
@@ -119,6 +142,12 @@ impl Node {
     /// Returns the API servers that a joined node's kubeconfigs name, each as `HOST:PORT`.
     pub fn api_endpoints(&self) -> &[String] {
         self.preflight.as_ref().filter(|_| self.has_joined()).map_or(&[], |report| &report.api_endpoints)
+    }
+
+    /// Checks whether the machine reports the host settings that it has in `settings`.
+    pub(crate) fn has_host_settings(&self, settings: &Settings) -> bool {
+        let Some((place, report)) = self.placement().zip(self.preflight.as_ref()) else { return false };
+        report.host_digest == settings.host_digest(&place.pool, place.name.as_str())
     }
 
     fn uses_any(&self, endpoints: &BTreeSet<String>) -> bool {
@@ -164,6 +193,16 @@ impl Cluster {
         let pool = self.spec.pool(&node.placement()?.pool)?;
         let configuration = generation.settings.for_node(generation.number, pool);
         Some(NodeConfiguration { node_name: node.label(), ..configuration })
+    }
+
+    /// Returns the generation whose host settings a joining machine gets: the newest that the nodes
+    /// have accepted. Older ones may hold passwords that no longer work.
+    pub fn generation_for_new_hosts(&self) -> &Generation {
+        let configuration = &self.configuration;
+        let rolling = self.rolling_generation().filter(|_| self.maintenance.stage() > Some(Stage::Hosts));
+        // A restore returns etcd to an earlier generation, but not the hosts.
+        let before_restore = || configuration.generations().filter(|it| it.started && configuration.rolled_back).last();
+        rolling.or_else(before_restore).unwrap_or(&configuration.published)
     }
 
     /// Returns the kubeadm patches directory of `node`, according to the last configuration that
@@ -256,7 +295,7 @@ impl State {
     fn outdated_nodes<'a>(
         &'a self,
         cluster: &'a Cluster,
-        generation: &Generation,
+        generation: &'a Generation,
     ) -> impl Iterator<Item = &'a Node> + use<'a> {
         let expected = Expected::new(cluster, generation);
         let reported = self.nodes_of(&cluster.id).filter(|node| node.reported_generation() > 0);

@@ -28,6 +28,8 @@ use crate::{
 pub enum Disruption {
     /// Cordons a node and evicts its Pods.
     Evict,
+    /// Changes a node's host settings, which may restart its container runtime. Containers keep running.
+    ConfigureHost,
     /// Restarts a node's kubelet.
     RestartKubelet,
     /// Restarts or stops a control plane's static Pods.
@@ -102,6 +104,7 @@ impl Disruption {
             K::RenewCertificates | K::ReconcileControlPlane | K::RepairControlPlane => Some(Self::RestartControlPlane),
             K::UpgradeEtcd | K::UpdateControlPlane => Some(Self::RestartControlPlane),
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
+            K::UpdateHost => Some(Self::ConfigureHost),
             K::Reboot => Some(Self::PowerOff),
             K::Decommission | K::InstallOs => Some(Self::Wipe),
             K::Inspect | K::TakeSnapshot | K::CheckUpdate | K::CheckVirtualIp | K::PrepareImages | K::PrepareUpdate => {
@@ -109,7 +112,7 @@ impl Disruption {
             }
             // The kubelet that it restarts does not work.
             K::ReissueKubeletCertificate => None,
-            K::PrepareRestore | K::DiscardRestore | K::InstallSoftware | K::ImportImages => None,
+            K::PrepareRestore | K::DiscardRestore | K::InstallSoftware | K::ImportImages | K::PrepareHost => None,
             K::Init | K::JoinPrepare | K::JoinEtcd | K::JoinFinish | K::JoinWhole | K::JoinWorker => None,
             K::WaitReady | K::Reset | K::Adopt | K::Restore => None,
         }
@@ -119,12 +122,14 @@ impl Disruption {
 impl Rule {
     /// Returns the disruptions to which the rule applies.
     pub const fn disruptions(self) -> &'static [Disruption] {
-        use Disruption::{ChangeEtcdMembership, Evict, PowerOff, RestartControlPlane, RestartKubelet, Wipe};
+        use Disruption::{
+            ChangeEtcdMembership, ConfigureHost, Evict, PowerOff, RestartControlPlane, RestartKubelet, Wipe,
+        };
         match self {
             Self::Restore | Self::DataChanged | Self::Pause | Self::Window => Disruption::VARIANTS,
-            Self::Concurrency => &[Evict, RestartKubelet, PowerOff],
+            Self::Concurrency => &[Evict, ConfigureHost, RestartKubelet, PowerOff],
             Self::Budget => &[Evict],
-            Self::Exclusion => &[RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
+            Self::Exclusion => &[ConfigureHost, RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
             Self::Quorum | Self::Drains => &[RestartKubelet, RestartControlPlane, PowerOff],
             Self::EtcdMember => &[Wipe],
         }

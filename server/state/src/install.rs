@@ -1,5 +1,5 @@
-//! Installs an operating system and the node software on an approved machine before it joins
-//! (docs/provisioning/empty-rack.md).
+//! Installs an operating system, the host settings and the node software on an approved machine before
+//! it joins (docs/provisioning/empty-rack.md).
 //!
 //! What a machine still needs is derived from the records. The leader decides when to propose the job,
 //! and [`AdvanceInstall`] accepts no other job than that. The machine's preflight report is evaluated
@@ -19,6 +19,7 @@ use muster_cluster::{
     claim,
     facts::{CLUSTER_MEMBER, MEMBER_MISMATCH},
     install::{Install, OsInstall},
+    maintenance::upgrade::Target,
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -69,6 +70,16 @@ impl InstallAction {
 
 fn digest(value: &impl Serialize) -> Digest {
     Digest(Sha256::digest(serde_json::json!(value).to_string()).into())
+}
+
+fn host_need(cluster: &Cluster, node: &Node) -> Option<Need> {
+    let generation = cluster.generation_for_new_hosts();
+    // The agent reports its new settings before the result of its job.
+    let is_open = node.open_install_job().is_some_and(|job| job.kind == JobKind::PrepareHost);
+    (is_open || !node.has_host_settings(&generation.settings)).then(|| {
+        let target = Target { generation: generation.number, ..Target::default() };
+        Need::Job(JobKind::PrepareHost, JobArgument::Update(Box::new(target)))
+    })
 }
 
 impl Node {
@@ -142,7 +153,13 @@ impl State {
     pub(crate) fn install_status(&self, node: &Node) -> Option<(Message, bool)> {
         let error = &node.install.error;
         if let Some(job) = node.open_install_job() {
-            let own = if job.kind == JobKind::InstallOs { msg::installing_os() } else { msg::installing_software() };
+            let own = if job.kind == JobKind::InstallOs {
+                msg::installing_os()
+            } else if job.kind == JobKind::PrepareHost {
+                msg::preparing_host()
+            } else {
+                msg::installing_software()
+            };
             return Some(match (job.failures, job.phase.as_str()) {
                 (0, "") => (own, false),
                 (0, progress) => (msg::quote(&own, &progress), false),
@@ -163,14 +180,17 @@ impl State {
     }
 
     fn install_need(&self, node: &Node) -> Option<Need> {
-        let (cluster, install) = self.pending_install(node).filter(|(_, install)| **install != Install::default())?;
-        let report = node.preflight.as_ref()?;
+        let (cluster, install) = self.pending_install(node)?;
+        let (report, of_host) = (node.preflight.as_ref()?, host_need(cluster, node));
+        if of_host.is_none() && *install == Install::default() {
+            return None;
+        }
         if !report.leftovers.is_empty() {
             // Otherwise, the missing kubeadm would be shown as the reason why the machine cannot join.
             let finding = report.finding("Leftovers").filter(|_| report.kubeadm_version.is_empty())?;
             return Some(Need::Blocked(msg::quote(&msg::install_blocked_by_leftovers(), &finding.message)));
         }
-        let need = self.os_need(node, install).or_else(|| self.software_need(cluster, node, install))?;
+        let need = self.os_need(node, install).or(of_host).or_else(|| self.software_need(cluster, node, install))?;
         Some(match need {
             Need::Job(kind, _) if !node.job_kinds.contains(kind) => Need::Blocked(msg::agent_lacks_job_kind(&kind)),
             Need::Job(..) | Need::Reboot | Need::Blocked(_) => need,
@@ -253,7 +273,7 @@ impl State {
             install.error = job.evidence.message.clone();
         } else if job.kind == JobKind::InstallOs {
             (install.os_boot_id, install.wipe) = (Some(node.boot_id.clone()), None);
-        } else {
+        } else if job.kind == JobKind::InstallSoftware {
             install.software = Some(digest(&(job.argument(), &node.boot_id)));
         }
         (node.preflight_passed, node.preflight_judged) = (false, 0);

@@ -47,7 +47,8 @@ use crate::{
 use record::{Cycle, Rollout, Step};
 
 /// The kinds of jobs that an agent must support to take part in maintenance.
-pub const MAINTENANCE_JOB_KINDS: [JobKind; 7] = [
+pub const MAINTENANCE_JOB_KINDS: [JobKind; 8] = [
+    JobKind::UpdateHost,
     JobKind::PrepareImages,
     JobKind::PrepareUpdate,
     JobKind::UpgradeEtcd,

@@ -219,3 +219,49 @@ fn managed_file_content_never_leaks_into_cli_output_or_logs_or_the_data_director
     ensure!(!inventory.scan(&[server.home().join("tokens.csv").as_path()])?.is_empty(), "the scan finds nothing");
     Ok(())
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn host_settings_reach_a_canary_first_and_a_later_worker_before_its_join() -> Result<()> {
+    const PASSWORD: &str = "a registry's password";
+    let (fleet, workers) = (Fleet::of(1)?, ["w1", "w2", "w3"]);
+    let (mut machines, lines) = form_cluster(&fleet, &["cp1"], &workers, 1)?;
+    let file = cluster_file(&workers)
+        + "  host: { registries: [{ name: r.example.org, username: ann, passwordFile: password }] }\n";
+    let source = fleet.servers[0].home().join("password");
+    fs::write(&source, "two\nlines")?;
+    let refused = apply(&fleet, &file, &["--yes"])?;
+    ensure!(refused.code != 0 && refused.stderr.contains("spec.host.registries[0].passwordFile"), "{refused:?}");
+
+    fs::write(&source, PASSWORD)?;
+    machines[1..3].iter().try_for_each(|machine| machine.set_fault("Fails=update-host"))?;
+    let mut printed = apply_ok(&fleet, &file, &["--yes"])?;
+    ensure!(printed.contains("host update, without drains") && printed.contains("cp1, w1, w2"), "{printed}");
+    assert_eq!(fleet.muster(&WAIT)?.code, 1);
+    assert_eq!(nodes_with_job(&fleet, "update-host")?, ["w1"]);
+    machines[1..3].iter().try_for_each(|machine| machine.set_fault(""))?;
+    fleet.run_ok(&["node", "retry", "--all"])?;
+    fleet.run_ok(&["wait", "cluster/prod", "--for", "condition=ConfigurationApplied", "--timeout", "2m"])?;
+    machines[3].paste(&lines[3].line, "")?;
+    fleet.run_ok(&["wait", "node/w3", "--for", "phase=Ready", "--timeout", "2m"])?;
+    fleet.run_ok(&WAIT)?;
+    assert_eq!(nodes_with_job(&fleet, "update-host")?, ["cp1", "w1", "w1", "w2"]);
+    assert_eq!(
+        (nodes_with_job(&fleet, "prepare-host")?, nodes_with_job(&fleet, "update-kubelet")?),
+        (vec!["w3".to_owned()], vec![])
+    );
+
+    let exported = fleet.run_ok(&["cluster", "export", "prod"])?;
+    ensure!(
+        exported.contains("sealed://password") && apply_ok(&fleet, &exported, &[])?.contains("unchanged"),
+        "{exported}"
+    );
+    fs::write(&source, format!("{PASSWORD}2"))?;
+    printed += &apply_ok(&fleet, &file, &["--yes"])?;
+    ensure!(printed.contains("the content of password has changed"), "{printed}");
+    fleet.run_ok(&WAIT)?;
+    assert_eq!(node_generation(&fleet, "w3")?, cluster_generation(&fleet)?);
+    printed += &(exported + &fleet.run_ok(&["events"])? + &fleet.run_ok(&["get", "clusters", "-o", "json"])?);
+    ensure!(!printed.contains(PASSWORD));
+    Ok(())
+}

@@ -162,7 +162,7 @@ fn etcd_tunnel_can_be_disabled_by_flag_environment_kernel_parameter_or_config_fi
     for sources in [environment("true"), mk_sources(&[], "muster.no-etcd-tunnel=1", ""), file()] {
         assert!(read(&fleet, sources).unwrap().no_etcd_tunnel);
     }
-    assert!(matches!(read(&fleet, environment("ture")), Err(SettingsError::NoEtcdTunnel(_))));
+    assert!(matches!(read(&fleet, environment("ture")), Err(SettingsError::NotBoolean(..))));
 
     read(&fleet, none()).unwrap().save().unwrap();
     assert!(!read("", none()).unwrap().no_etcd_tunnel && read("", file()).unwrap().no_etcd_tunnel);

@@ -5,6 +5,7 @@ use std::sync::{MutexGuard, PoisonError};
 use muster_cluster::Cause;
 use muster_cluster::configuration::encryption::{Encryption, KeyFingerprint};
 use muster_cluster::configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange, NodeConfiguration};
+use muster_cluster::host::{HOST_PATH, HostConfiguration};
 use muster_common::files;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -31,6 +32,7 @@ fn from_payload<T: DeserializeOwned>(job: &Job, path: &str) -> Option<T> {
 pub(super) struct Applied {
     node: NodeConfiguration,
     encryption_keys: Vec<KeyFingerprint>,
+    host_digest: String,
 }
 
 /// Returns the keys of the encryption configuration in the job's payload, if it has one.
@@ -64,12 +66,16 @@ impl Simulator {
         Ok(())
     }
 
+    pub(super) fn host_digest(&self) -> String {
+        self.applied().as_ref().map(|applied| applied.host_digest.clone()).unwrap_or_default()
+    }
+
     pub(super) fn add_configuration_to(&self, report: &mut Preflight) {
-        let Applied { node, encryption_keys } = self.applied().clone().unwrap_or_default();
-        let NodeConfiguration { control_plane, kubelet, endpoint, .. } = node;
+        let Applied { node, encryption_keys, .. } = self.applied().clone().unwrap_or_default();
+        let NodeConfiguration { control_plane, kubelet, endpoint, host_generation, .. } = node;
         (report.has_encryption_config, report.encryption_keys) = (!encryption_keys.is_empty(), encryption_keys);
         report.api_endpoints = Vec::from_iter((!endpoint.is_empty()).then_some(endpoint));
-        report.generation = control_plane.generation.max(kubelet.generation);
+        report.generation = control_plane.generation.max(kubelet.generation).max(host_generation);
         (report.control_plane_digest, report.kubelet_digest) = (control_plane.digest, kubelet.digest);
     }
 
@@ -77,6 +83,15 @@ impl Simulator {
     /// the server after an update and at the end of a join.
     pub(super) async fn configure(&self, job: &Job, reporter: &JobReporter) -> Result<(), Failure> {
         let current = self.applied().clone();
+        if let Some(host) = from_payload::<HostConfiguration>(job, HOST_PATH) {
+            let (mut next, is_joined) = (current.unwrap_or_default(), job.kind == JobKind::UpdateHost);
+            next.host_digest = host.digest;
+            next.node.host_generation =
+                job.argument.update_target().filter(|_| is_joined).map_or(0, |it| it.generation);
+            self.store_configuration(Some(next))?;
+            reporter.send_preflight(self.preflight(is_joined, Some(&job.kubernetes_version))).await;
+            return Ok(());
+        }
         let change = from_payload::<ConfigurationChange>(job, CHANGE_PATH).map(|change| change.node);
         let is_update = change.is_some();
         let next = match change {
@@ -93,7 +108,11 @@ impl Simulator {
                 Some(next)
             }
             None => from_payload(job, APPLIED_PATH)
-                .map(|node| Applied { node, encryption_keys: encryption_keys(job) })
+                .map(|node| Applied {
+                    node,
+                    encryption_keys: encryption_keys(job),
+                    ..current.clone().unwrap_or_default()
+                })
                 .or_else(|| current.clone()),
         };
         let is_reported = next.is_some() && (is_update || job.kind.ends_join());

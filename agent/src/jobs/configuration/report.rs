@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::baseline::{Baseline, patch_files};
 use super::encryption::fingerprints;
+use super::host::HostRecord;
 use super::render::{ConfigMaps, Renderer};
 use super::transaction::{TRANSACTION, Transaction};
 use super::{BASELINE, Scope, applied, delivered_files, kubeconfigs, manifest};
@@ -30,7 +31,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The placeholder that is reported as the digest of the control plane's or the kubelet's
 /// configuration after an interrupted update. It matches no real digest, so the server updates the
 /// node again.
-const UNFINISHED: &str = "unfinished";
+pub(super) const UNFINISHED: &str = "unfinished";
 
 /// Fails if kubeadm is of another minor version than the node's API server, as after a restore in the
 /// middle of an upgrade. The manifests that it renders would then differ without any local change.
@@ -53,7 +54,7 @@ impl Kubeadm {
             node = before;
             UNFINISHED.clone_into(&mut scope.part_mut(&mut node).digest);
         }
-        report.generation = node.control_plane.generation.max(node.kubelet.generation);
+        report.generation = node.control_plane.generation.max(node.kubelet.generation).max(node.host_generation);
         (report.control_plane_digest, report.kubelet_digest) = (node.control_plane.digest, node.kubelet.digest);
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read_text(host, &API.manifest()));
@@ -62,8 +63,10 @@ impl Kubeadm {
         if let Ok(_files) = self.drift.files.try_lock() {
             self.drift.record(Box::pin(self.detect_drift(&report.kubeadm_version)).await);
         }
+        let of_host = Box::pin(HostRecord::load(host).drift(host)).await;
         let state = self.drift.state();
-        (report.drift, report.drift_error) = (state.drift.clone(), state.error.clone());
+        report.drift = state.drift.iter().cloned().chain(of_host).take(LIST_MAX).collect();
+        report.drift_error.clone_from(&state.error);
     }
 
     async fn detect_drift(&self, kubeadm_version: &str) -> Result<Vec<Difference>, String> {
@@ -118,6 +121,6 @@ impl Kubeadm {
         let state = self.drift.state();
         // The sum stays the same when a retry fails, so each retry causes only one check.
         let attempts = state.failures + u64::from(state.retry_at.is_some_and(|at| at <= Instant::now()));
-        change_hash(&(files, attempts))
+        change_hash(&(files, attempts, HostRecord::load(host).stamp(host)))
     }
 }

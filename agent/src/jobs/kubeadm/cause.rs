@@ -116,14 +116,15 @@ pub fn diagnose<'a>(output: impl IntoIterator<Item = &'a str>) -> Option<Diagnos
     error.truncate(error.find("[preflight] If you know").unwrap_or(error.len()));
     let phase = error.split("error execution phase ").nth(1).and_then(|rest| rest.split(':').next());
     let failed_checks = error.contains("preflight") && !checks.is_empty();
-    let cause = if failed_checks { cause_from_checks(&checks) } else { cause_from_message(&error) };
+    let mut cause = if failed_checks { cause_from_checks(&checks) } else { cause_from_message(&error) };
     // `[ERROR Name]: text` is reported as `Name: text`.
     let summary = || checks.iter().map(|check| check.replacen("]: ", ": ", 1)).collect::<Vec<_>>().join("; ");
     let mut message = if failed_checks { summary() } else { error.clone() };
     let is_of_proxy = error.contains("proxyconnect tcp") || PROXY_ERROR_SUFFIXES.iter().any(|end| error.ends_with(end));
     // Images are pulled by the container runtime, which has its own proxy settings.
     if is_of_proxy && !failed_checks && cause != Cause::ImagePull {
-        message += PROXY_HINT;
+        // The proxy's 403 is no decision of RBAC.
+        (cause, message) = (Cause::ApiServerUnreachable, message + PROXY_HINT);
     }
     Some(Diagnosis {
         cause,

@@ -64,12 +64,10 @@ const HINTS_BY_PATTERN: &[(&[&str], &str)] = &[
     (&["overlay", "invalid argument"], "put /var/lib/containerd on ext4 or XFS, or choose another snapshotter in containerd's settings"),
     (&["sandbox image"], "the runtime ignores imageRepository for this image: set sandbox_image in /etc/containerd/config.toml \
          (pause_image for CRI-O) to an image that it can pull, and restart the runtime"),
-    (&["pull", "HTTP response to HTTPS"], "that registry has no TLS: list it with http:// in /etc/containerd/certs.d/HOST/hosts.toml, and set the \
-         registry's config_path in /etc/containerd/config.toml to /etc/containerd/certs.d"),
-    (&["pull", "x509:"], "add the CA of the registry, or of a TLS-inspecting proxy, to the machine's trust store, and restart the \
-         runtime"),
+    (&["pull", "HTTP response to HTTPS"], "that registry has no TLS: give it its own http:// URL as a mirror, under host.registries in the cluster file"),
+    (&["pull", "x509:"], "add the CA of the registry, or of a TLS-inspecting proxy, to host.trustedCAs in the cluster file"),
     (&["pull", "429 Too Many"], "the registry is rate-limiting pulls: wait, or configure a registry mirror"),
-    (&["pull", "authoriz"], "give the container runtime credentials for that registry; kubeadm uses no imagePullSecrets"),
+    (&["pull", "authoriz"], "give that registry credentials under host.registries in the cluster file; kubeadm uses no imagePullSecrets"),
     (&["pull image", ": not found"], "the registry lacks that image: check spec.kubernetes.version and imageRepository (`kubeadm config images list`)"),
     (&["ErrImageNeverPull"], "load that image into the runtime (`ctr -n k8s.io images import`)"),
     (&["failed to pull"], IMAGE_PULL_HINT),
@@ -141,7 +139,7 @@ const ANONYMOUS_AUTH_HINT: &str =
 const ETCD_UNREACHABLE_HINT: &str = "the API server cannot reach etcd: fix the errors in etcd's log, or check the endpoints and certificates of \
      etcd.external";
 const DNS_HINT: &str = "add that name to DNS or to /etc/hosts on each machine, and check /etc/resolv.conf";
-const IMAGE_PULL_HINT: &str = "try `crictl pull IMAGE` on the machine. The runtime needs its own proxy or mirror settings; to use another \
+const IMAGE_PULL_HINT: &str = "try `crictl pull IMAGE` on the machine. The runtime may need host.proxy or host.registries; to use another \
      registry, set kubeadm.cluster.imageRepository";
 
 /// Returns the default hint for `cause`, used when no pattern matches.

@@ -176,7 +176,7 @@ impl Checks<'_> {
         );
         let of_sandbox = "that is the runtime's sandbox image, and imageRepository does not change it: set sandbox_image in \
                           /etc/containerd/config.toml (`sandbox` from containerd 2 on, pause_image for CRI-O), and restart the runtime";
-        let default_fix = "give the runtime's service HTTPS_PROXY or a mirror, set kubeadm.cluster.imageRepository to another \
+        let default_fix = "set host.proxy or a mirror under host.registries, set kubeadm.cluster.imageRepository to another \
              registry, or load the images beforehand (`ctr -n k8s.io images import`)";
         self.registries_of(vec![(of_cluster, default_fix), (sandbox, of_sandbox)]).await
     }
@@ -200,8 +200,11 @@ impl Checks<'_> {
             // Without a dot or a port, the first component is not a host name.
             let Some(host) = image.split('/').next().filter(|host| host.contains(['.', ':'])) else { continue };
             let authority = if split(host).is_some() { host.to_owned() } else { format!("{host}:443") };
-            let has_mirror =
-                |dir: &str| [host, "_default"].iter().any(|name| self.host.exists(&format!("{dir}/{name}/hosts.toml")));
+            // containerd uses the first directory that exists, even if it is empty.
+            let has_mirror = |dir: &str| {
+                let name = if self.host.exists(&format!("{dir}/{host}")) { host } else { "_default" };
+                self.host.exists(&format!("{dir}/{name}/hosts.toml"))
+            };
             if hosts_dirs(&settings).any(has_mirror) {
                 continue;
             }

@@ -135,6 +135,8 @@ impl Upgrade<'_> {
         self.write_kubelet_units()?;
         self.enable_services(runtime).await?;
 
+        Box::pin(self.probe_recorded_registries()).await?;
+
         self.phase("import-images");
         Box::pin(self.ensure_images(&[])).await?;
         // containerd may not have been running for the first check.

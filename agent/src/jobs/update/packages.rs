@@ -287,6 +287,11 @@ impl Upgrade<'_> {
         if !(uses_apt && has_begun) && self.read_checkpoint(HELD).is_none() {
             return Ok(());
         }
+        self.configure_pending_packages().await
+    }
+
+    /// Configures the packages that dpkg has only unpacked.
+    pub(super) async fn configure_pending_packages(&self) -> Result<(), JobResult> {
         let configure = [&NONINTERACTIVE_ENV[..], &["dpkg", "--force-confold", "--configure", "--pending"]].concat();
         let started_at = Instant::now();
         // dpkg may also still be running.

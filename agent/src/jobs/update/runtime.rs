@@ -26,7 +26,7 @@ pub(super) const CNI_DIR: &str = "/opt/cni/bin";
 /// being changed.
 pub(super) const CHANGING: &str = "runtime";
 
-const SOCKET: &str = "/run/containerd/containerd.sock";
+pub(super) const SOCKET: &str = "/run/containerd/containerd.sock";
 /// The directory with the runtime's previous binaries and configuration, for rollback.
 const PREVIOUS: &str = "/var/lib/muster-upgrade/old/runtime";
 /// The binaries that a rollback restores.
@@ -249,7 +249,7 @@ impl Upgrade<'_> {
     }
 
     /// Fails if a restart of containerd would kill the node's containers.
-    async fn check_kill_mode(&self) -> Result<(), JobResult> {
+    pub(super) async fn check_kill_mode(&self) -> Result<(), JobResult> {
         let mode = first_line(self.host, "systemctl", &["show", "containerd", "--property=KillMode", "--value"]).await;
         if ["process", "none"].contains(&mode.as_str()) {
             return Ok(());
@@ -314,6 +314,7 @@ impl Upgrade<'_> {
             Box::pin(self.install_runtime_packages()).await?;
             self.write_runtime_config(change)?;
         }
+        self.update_config_format().await?;
         if self.has_containerd_changed().await { self.restart_containerd().await } else { Ok(()) }
     }
 
@@ -328,7 +329,7 @@ impl Upgrade<'_> {
         self.host.sha256(path).await.ok() != self.host.sha256(&previous(path)).await.ok()
     }
 
-    async fn restart_containerd(&self) -> Result<(), JobResult> {
+    pub(super) async fn restart_containerd(&self) -> Result<(), JobResult> {
         self.reporter.line("[restart] containerd".to_owned());
         self.run("systemctl", &["daemon-reload"]).await?;
         match self.run("systemctl", &["restart", "containerd"]).await {

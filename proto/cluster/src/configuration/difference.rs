@@ -62,6 +62,9 @@ pub enum Component {
     /// The Deployment of CoreDNS.
     #[strum(serialize = "Deployment coredns")]
     DnsDeployment,
+    /// A file, sysctl, kernel module or package of the host settings.
+    #[strum(serialize = "host")]
+    Host,
 }
 
 impl Component {
@@ -106,6 +109,16 @@ impl Difference {
     pub fn of_file(path: &str) -> Self {
         let name = clip_to(path, CLAIM_MAX);
         Self { component: Component::File, kind: Kind::Field, name, value: Some(REDACTED.to_owned()) }
+    }
+
+    /// Returns the difference for a host setting. `subject` is a kind and a name, such as `package jq`.
+    /// `value` is `None` if the subject is missing.
+    #[must_use]
+    pub fn of_host(subject: &str, value: Option<&str>) -> Self {
+        let mut difference =
+            Self { component: Component::Host, value: value.map(str::to_owned), ..Self::of_file(subject) };
+        difference.enforce_limits();
+        difference
     }
 
     /// Returns the difference for the field at `path` of one of kubeadm's add-ons.
@@ -173,6 +186,12 @@ impl Difference {
         let Self { component, kind, name, value } = self;
         if component.is_workload() {
             return format!("{component}: {name} was changed");
+        } else if *component == Component::Host {
+            return match value.as_deref() {
+                None => format!("{name} is missing"),
+                Some(REDACTED) => format!("{name} was edited"),
+                Some(value) => format!("{name} is {value}"),
+            };
         } else if *component == Component::File {
             return format!("file {name} was {}", if value.is_some() { "edited" } else { "removed" });
         }

@@ -75,6 +75,17 @@ fn check_path(path: &str) -> Result<(), String> {
 }
 
 impl ClusterSpec {
+    /// Returns the names under which the content of the managed files, and of the files that the host
+    /// settings name, is sent and stored.
+    #[must_use]
+    pub fn content_keys(&self) -> BTreeSet<String> {
+        self.files
+            .iter()
+            .map(|file| file.path.clone())
+            .chain(self.host_sources().iter().map(crate::host::Source::key))
+            .collect()
+    }
+
     pub(crate) fn check_files(&self, faults: &mut Faults) {
         if self.files.len() > FILES_MAX {
             return faults.add("spec.files", format!("has more than {FILES_MAX} entries"));

@@ -8,6 +8,9 @@ use crate::verify::chain::check_dates;
 use crate::verify::error::VerifyError;
 use crate::x509;
 
+/// The maximum length of an issuer's name in an error. The peer chooses the name.
+const ISSUER_CHARS_MAX: usize = 128;
+
 /// The trust anchor against which a client verifies servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Anchor {
@@ -23,6 +26,7 @@ impl Anchor {
     /// server sent after its leaf.
     pub(super) fn root<'a>(
         &self,
+        leaf: &CertificateDer<'_>,
         presented: &'a [CertificateDer<'a>],
         now: UnixTime,
     ) -> Result<&'a CertificateDer<'a>, VerifyError> {
@@ -30,7 +34,7 @@ impl Anchor {
             Anchor::Root(root) => Pin::of_certificate(root)?,
             Anchor::Pin(pin) => *pin,
         };
-        let root = pinned(pin, presented)?;
+        let root = pinned(pin, leaf, presented)?;
         let parsed = x509::parse(root)?;
         if !parsed.is_ca() {
             return Err(VerifyError::AnchorNotCa);
@@ -41,7 +45,11 @@ impl Anchor {
     }
 }
 
-fn pinned<'a>(expected: Pin, presented: &'a [CertificateDer<'a>]) -> Result<&'a CertificateDer<'a>, VerifyError> {
+fn pinned<'a>(
+    expected: Pin,
+    leaf: &CertificateDer<'_>,
+    presented: &'a [CertificateDer<'a>],
+) -> Result<&'a CertificateDer<'a>, VerifyError> {
     let mut found = Vec::new();
     let mut seen = Vec::new();
     let mut non_root = false;
@@ -60,7 +68,10 @@ fn pinned<'a>(expected: Pin, presented: &'a [CertificateDer<'a>]) -> Result<&'a 
     match found.as_slice() {
         [one] => Ok(one),
         [] if non_root => Err(VerifyError::PinOfNonRoot { expected }),
-        [] => Err(VerifyError::PinMismatch { expected, seen }),
+        [] => {
+            let issuer = x509::parse(leaf)?.issuer().to_string().chars().take(ISSUER_CHARS_MAX).collect();
+            Err(VerifyError::PinMismatch { expected, seen, issuer })
+        }
         several => Err(VerifyError::PinAmbiguous { count: several.len() }),
     }
 }

@@ -33,7 +33,7 @@ pub enum VerifyError {
     Unreadable(#[from] NotACertificate),
     /// No self-signed certificate in the chain has the pinned key.
     #[error(
-        "the pin does not match: wanted {expected}, the server presented {}; {}",
+        "the pin does not match: wanted {expected}, the server presented {}, and a certificate issued by {issuer:?}; {}",
         list(.seen),
         mismatch(.seen)
     )]
@@ -42,6 +42,8 @@ pub enum VerifyError {
         expected: Pin,
         /// The pins of the self-signed certificates that the server presented.
         seen: Vec<Pin>,
+        /// The start of the name of the leaf's issuer, which identifies a proxy that inspects TLS.
+        issuer: String,
     },
     /// The pinned public key belongs to a certificate that is not a root CA.
     #[error(

@@ -180,7 +180,7 @@ impl ServerVerifier {
         rest: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<Peer, VerifyError> {
-        let root = anchor.root(rest, now)?;
+        let root = anchor.root(leaf, rest, now)?;
         let anchor = webpki::anchor_from_trusted_cert(root)
             .map_err(|error| VerifyError::Chain { anchor: "fleet root", cause: error.to_string() })?;
         let target = Target { anchors: &[anchor], name: "fleet root", usage: Usage::Server, intermediates: 1 };

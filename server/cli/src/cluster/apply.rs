@@ -81,10 +81,12 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
 pub(crate) async fn diff(args: &DiffArgs, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     let Input { spec, addons, mut files, .. } = Input::read(&args.file, &args.dirs, true, console)?;
     // The server needs content for a file that it has not stored yet.
-    let stored = find_cluster(&spec.name, session).await?.map(|cluster| show::spec(&cluster).files).unwrap_or_default();
-    for new in spec.files.iter().filter(|file| stored.iter().all(|it| it.path != file.path)) {
-        if files.iter().all(|it| it.name != new.path) && new.source != STORED_SOURCE {
-            files.push(FileContent { name: new.path.clone(), content: String::new() });
+    let stored = find_cluster(&spec.name, session).await?.map(|it| show::spec(&it).content_keys()).unwrap_or_default();
+    for name in spec.content_keys().difference(&stored) {
+        let is_sealed =
+            name.contains(STORED_SOURCE) || spec.files.iter().any(|it| it.path == *name && it.source == STORED_SOURCE);
+        if !is_sealed && files.iter().all(|it| it.name != *name) {
+            files.push(FileContent { name: name.clone(), content: String::new() });
         }
     }
     let (spec, addons) = (Some((&spec).into()), addons.map(|addons| addons.sources));

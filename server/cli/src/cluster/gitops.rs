@@ -43,8 +43,10 @@ impl SourceDirs {
             let path = directory.join(source);
             !is_allowed(&path) || !addons::files_below(&path).unwrap_or_default().iter().all(is_allowed)
         };
+        let of_hosts = spec.host_sources();
         let of_addons = spec.addons.iter().flatten().flat_map(|addon| addon.paths());
-        let mut sources = spec.files.iter().map(|file| &file.source).chain(of_addons);
+        let mut sources =
+            spec.files.iter().map(|file| &file.source).chain(of_hosts.iter().map(|it| &it.path)).chain(of_addons);
         let Some(source) = sources.find(is_outside) else { return Ok(()) };
         let message = plain(&format!("the cluster file names {source}, which is outside its directory"));
         Err(Failure::new(Exit::Invalid, message)
@@ -84,7 +86,7 @@ impl Input {
             let (one, other) = (&one.name, &other.name);
             console.warn(&format!("warning: the `match` selectors of {one} and {other} select the same machine"));
         }
-        let files = managed_files::read(directory, &spec.files, skips_missing, console)?;
+        let files = managed_files::read(directory, &spec, skips_missing, console)?;
         Ok(Self { text, name, spec, addons, files })
     }
 }
@@ -120,6 +122,7 @@ pub(super) async fn export(name: Option<&str>, session: &Session, console: &mut 
         return Err(Failure::new(Exit::Failed, "the cluster has settings that this client does not know; upgrade it"));
     }
     spec.files.iter_mut().for_each(|file| STORED_SOURCE.clone_into(&mut file.source));
+    spec.rename_host_sources(|path| format!("{STORED_SOURCE}{path}"));
     let mut text = format!("# resourceVersion: {}\n", plain(&cluster.resource_version));
     if !cluster.addons.is_empty() {
         let names: Vec<&str> = cluster.addons.iter().map(|addon| addon.name.as_str()).collect();

@@ -1,8 +1,9 @@
-//! Reads the local files listed under `files` in a cluster file. The server stores them encrypted.
+//! Reads the local files that `files` and `host` name in a cluster file. The server stores them encrypted.
 
 use std::path::Path;
 
-use muster_cluster::configuration::files::{FILES_BYTES_MAX, ManagedFile, STORED_SOURCE};
+use muster_cluster::ClusterSpec;
+use muster_cluster::configuration::files::{FILES_BYTES_MAX, STORED_SOURCE};
 use muster_proto::admin::v1::FileContent;
 
 use crate::command::pin::read_file;
@@ -14,31 +15,37 @@ use crate::exit::{Exit, Failure};
 /// [`STORED_SOURCE`] and, with `skips_missing`, those whose source does not exist.
 pub(super) fn read(
     directory: &Path,
-    files: &[ManagedFile],
+    spec: &ClusterSpec,
     skips_missing: bool,
     console: &mut Console,
 ) -> Result<Vec<FileContent>, Failure> {
-    let (mut contents, mut bytes) = (Vec::new(), 0);
-    for (at, file) in files.iter().enumerate() {
-        let invalid = |why: &str| Failure::new(Exit::Invalid, plain(&format!("spec.files[{at}].source: {why}")));
-        if file.source == STORED_SOURCE {
-            continue;
-        } else if file.source.contains("://") {
+    let (mut contents, mut bytes) = (Vec::<FileContent>::new(), 0);
+    let files = spec.files.iter().enumerate().filter(|(_, file)| file.source != STORED_SOURCE);
+    let files =
+        files.map(|(at, file)| (format!("spec.files[{at}].source"), file.path.clone(), file.source.clone(), None));
+    let of_hosts = spec.host_sources().into_iter().filter(|source| !source.path.starts_with(STORED_SOURCE));
+    for (field, name, source, kind) in
+        files.chain(of_hosts.map(|it| (it.field.clone(), it.key(), it.path, Some(it.kind))))
+    {
+        let invalid = |why: &str| Failure::new(Exit::Invalid, plain(&format!("{field}: {why}")));
+        if source.contains("://") {
             return Err(invalid("URLs are not supported; download the file and use its local path"));
-        }
-        if skips_missing && directory.join(&file.source).try_exists().is_ok_and(|exists| !exists) {
-            console.warn(&plain(&format!("warning: {} does not exist, so its content is not checked", file.source)));
+        } else if skips_missing && directory.join(&source).try_exists().is_ok_and(|exists| !exists) {
+            console.warn(&plain(&format!("warning: {source} does not exist, so its content is not checked")));
             continue;
         }
-        let content = read_file(&directory.join(&file.source), FILES_BYTES_MAX as u64, console);
-        let content = content.map_err(|failure| invalid(&failure.message))?;
-        bytes += content.len();
+        let content = read_file(&directory.join(&source), FILES_BYTES_MAX as u64, console);
+        let content = String::from_utf8(content.map_err(|failure| invalid(&failure.message))?)
+            .map_err(|_| invalid(&format!("{source} is not UTF-8 text; convert it to UTF-8")))?;
+        kind.map_or(Ok(()), |kind| kind.check(&content)).map_err(|why| invalid(&why))?;
+        // Several host settings may name one file.
+        if contents.iter().all(|known| known.name != name) {
+            bytes += content.len();
+            contents.push(FileContent { name, content });
+        }
         if bytes > FILES_BYTES_MAX {
             return Err(invalid(&format!("the files exceed {} KiB in total", FILES_BYTES_MAX / 1024)));
         }
-        let content = String::from_utf8(content)
-            .map_err(|_| invalid(&format!("{} is not UTF-8 text; convert it to UTF-8", file.source)))?;
-        contents.push(FileContent { name: file.path.clone(), content });
     }
     Ok(contents)
 }

@@ -12,8 +12,9 @@ use crate::show;
 /// How long a finished rollout, reboot or drain remains in the timeline chart, in milliseconds.
 const MAX_AGE_MS: u64 = 24 * 3600 * 1000;
 
-const STAGES: [Part; 8] = [
+const STAGES: [Part; 9] = [
     Part::Work("check", Phase::Preflight),
+    Part::Work("hosts", Phase::Installing),
     Part::Work("prepare", Phase::Preparing),
     Part::Work("snapshot", Phase::Approved),
     Part::Work("etcd", Phase::JoiningEtcd),

@@ -12,13 +12,14 @@ use http_body_util::{BodyExt as _, BodyStream, Limited, StreamBody};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use muster_dial::Egress;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse, HttpResponseBody,
     HttpService,
 };
 use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 
@@ -60,12 +61,16 @@ impl Transport {
 
     async fn dial(&self, uri: &http::Uri) -> anyhow::Result<SendRequest<HttpRequestBody>> {
         let host = uri.host().context("the S3 endpoint has no host")?;
-        let authority = |default_port| muster_dial::authority(host, uri.port_u16().unwrap_or(default_port));
+        let port = |default| uri.port_u16().unwrap_or(default);
         let Some(config) = &self.0 else {
-            return handshake(muster_dial::tcp(&authority(80), CONNECT_TIMEOUT).await?).await;
+            return handshake(Egress::from_process("HTTP_PROXY").tcp(host, port(80), CONNECT_TIMEOUT).await?).await;
         };
-        let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
-        handshake(muster_dial::tls(&authority(443), name, &Arc::clone(config).into(), CONNECT_TIMEOUT).await?).await
+        handshake(
+            Egress::from_process("HTTPS_PROXY")
+                .tls(host, port(443), &Arc::clone(config).into(), CONNECT_TIMEOUT)
+                .await?,
+        )
+        .await
     }
 }
 

@@ -165,8 +165,11 @@ fn next_generations(
     if let Some(files) = files {
         return generations::next(&keys.sealer, (cluster, &observed), spec, files, false);
     }
-    let new = spec.files.iter().filter(|file| cluster.spec.files.iter().all(|stored| stored.path != file.path));
-    let empty: Contents = new.map(|file| (file.path.clone(), Default::default())).collect();
+    let empty: Contents = spec
+        .content_keys()
+        .difference(&cluster.spec.content_keys())
+        .map(|it| (it.clone(), Default::default()))
+        .collect();
     let mut next = generations::next(&keys.sealer, (cluster, &observed), spec, empty, true)?;
     let note =
         "without the role admin, the content of files and add-ons is not compared, and the cluster is not inspected";
@@ -282,6 +285,7 @@ fn inherit(spec: &mut ClusterSpec, cluster: &Cluster) {
         let stored = cluster.spec.files.iter().find(|stored| stored.path == file.path);
         stored.into_iter().for_each(|stored| file.source.clone_from(&stored.source));
     }
+    spec.rename_host_sources(|path| path.strip_prefix(STORED_SOURCE).unwrap_or(path).to_owned());
     // A cluster that was created without a Pod subnet stays without one.
     let known_pods = &cluster.spec.kubernetes.pod_subnet;
     if cluster.origin == Origin::Created && !known_pods.is_empty() {

@@ -135,7 +135,7 @@ fn machines(inputs: &Inputs<'_>) -> Vec<String> {
     all.extend(named(&has_failed).map(|names| {
         format!("maintenance has failed on {names}: run `muster node retry NAME` or `muster node uncordon NAME`")
     }));
-    for node in inputs.control_planes().filter(|node| inputs.updates(node).any()) {
+    for node in inputs.control_planes().filter(|node| inputs.updates(node).restarts_components()) {
         // Joins and other jobs finish on their own, and the upgrade waits for them.
         let violation = |rule| inputs.state.violation(rule, inputs.cluster, Some(node), inputs.now_ms);
         let unable = node.why_unable().map(|why| Blocker::Unable(node.label(), why));

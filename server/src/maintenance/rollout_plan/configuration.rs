@@ -58,7 +58,17 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
     let planes = || inputs.control_planes().filter(|node| inputs.configures(node).control_plane);
     let kubelets = || inputs.nodes.iter().copied().filter(|node| inputs.configures(node).kubelet);
     let (plane_names, planes_s) = (format_names(planes().map(Node::label)), CONTROL_PLANE_S * count(planes().count()));
-    let mut steps = Vec::new();
+    let hosts = || inputs.nodes.iter().filter(|node| inputs.configures(node).host);
+    let mut steps = Vec::from_iter(format_names(hosts().map(|node| node.label())).map(|names| {
+        let text = format!("apply the host settings without drains, first to one node of each pool: {names}");
+        let waves = inputs.cluster.spec.pools.iter().map(|pool| {
+            let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).host).count());
+            affected
+                .checked_sub(1)
+                .map_or(0, |others| 1 + others.div_ceil(pool.budget(count(inputs.of_pool(pool).count()))))
+        });
+        (text, QUICK_S * waves.sum::<u32>())
+    }));
     if plane_names.is_some() || kubelets().next().is_some() {
         steps.push(("check the change on the affected nodes; no downtime".to_owned(), QUICK_S));
     }
@@ -148,6 +158,13 @@ pub(super) fn check_drift(inputs: &Inputs<'_>, plan: &mut RolloutPlan) {
     for (node, place) in inputs.nodes.iter().filter_map(|node| Some((*node, node.placement()?))) {
         let has_patches = !desired.of_role(place.role).patches.is_empty();
         let is_dropped = |it: &&Difference| {
+            if it.component == Component::Host {
+                let host = desired.for_host(&place.pool, place.name.as_str(), &[]);
+                let is_kept = |value: &String| {
+                    host.sysctl_values().any(|own| it.name == format!("sysctl {}", own.0) && own.1 == *value)
+                };
+                return inputs.configures(node).host && !it.value.as_ref().is_none_or(is_kept);
+            }
             // An upgrade does not write the managed files.
             let is_file = it.component == Component::File;
             let parts = if is_file { inputs.configures(node) } else { inputs.updates(node) };

@@ -38,6 +38,7 @@ messages! {
     changed_field(path, old, new) = "{path}: {old} → {new}";
     omitted_changes(count, digest) = "and {count} more in the spec with digest {digest}";
     reordered_field(path) = "{path}: order changed";
+    new_host_content(path) = "host settings: new content of {path}";
     new_file_content(path) = "spec.files[{path}]: new content";
     user(name) = "user {name}";
     server_token(id) = "server token {id}";

@@ -8,6 +8,7 @@ messages! {
     configuration_rollout_started(number) = "rolling out configuration generation {number}";
     configuration_rollout_completed(number, seconds) = "configuration generation {number} was rolled out in {seconds} s";
     stage_check_configuration() = "determining the nodes that the change affects";
+    stage_hosts() = "applying the host settings, first to one node of each pool";
     stage_prepare_configuration() = "checking the change on the affected nodes";
     stage_configuration_checked() = "all affected nodes can apply the change";
     stage_configure_control_planes() = "updating the affected control planes, one at a time";

@@ -7,6 +7,7 @@ messages! {
     images_not_imported(node, why) = "{node} has not imported the images of its bundle: {why}";
     install_action_not_allowed() = "is outdated, or is not what the machine needs now";
     installing_os() = "installing the operating system";
+    preparing_host() = "applying the host settings";
     installing_software() = "installing the container runtime and Kubernetes";
     install_starting(kind) = "waiting for {kind} to start";
     install_attempt(what, number) = "{what}, attempt {number}";

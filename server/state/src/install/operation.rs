@@ -4,7 +4,7 @@ use crate::{
     NodeId, Phase, Refusal, State,
     message::{Message, msg},
     operation::{Work, nothing_to_retry},
-    record::{Cluster, Job, Node, Operation, Outcome, Target},
+    record::{Cluster, Job, JobKind, JobState, Node, Operation, Outcome, Target},
     state::Context,
 };
 
@@ -13,7 +13,8 @@ pub(crate) struct Install;
 impl Work for Install {
     fn target_outcome(&self, state: &State, _: &Cluster, node: &Node, _: &Target) -> Option<Outcome> {
         let own = &node.install;
-        let is_installed = (own.software.is_some() || own.os_boot_id.is_some()) && own.error.is_empty();
+        let is_prepared = node.jobs.iter().any(|job| job.kind == JobKind::PrepareHost && job.state == JobState::Done);
+        let is_installed = (own.software.is_some() || own.os_boot_id.is_some() || is_prepared) && own.error.is_empty();
         (!state.is_installing(node)).then(|| match is_installed && state.pending_install(node).is_some() {
             true => Outcome::Succeeded(msg::target_installed()),
             false => Outcome::Failed(msg::install_abandoned()),

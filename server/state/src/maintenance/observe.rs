@@ -78,6 +78,7 @@ impl Node {
         let kubeconfigs = needs(outdated.kubeconfigs, JobKind::UpdateKubeconfigs);
         let fetch = needs(control_plane || kubeconfigs || kubelet, JobKind::PrepareUpdate);
         jobs([
+            (JobKind::UpdateHost, needs(outdated.host, JobKind::UpdateHost)),
             (JobKind::PrepareUpdate, fetch),
             (JobKind::UpdateControlPlane, control_plane),
             (JobKind::UpdateKubeconfigs, kubeconfigs),
@@ -348,6 +349,8 @@ impl State {
                 Some(rollout) if node.is_left_behind(rollout) => UpdateResult::LeftBehind,
                 Some(_) | None => UpdateResult::None,
             },
+            proves_host_settings: rollout.is_some_and(|it| node.has_done(it, JobKind::UpdateHost))
+                && cluster.rolling_generation().is_some_and(|it| !it.settings.has_own_host_settings(name)),
             needs_key_check: cluster.needs_key_check(node, now_ms),
             may_download_late: false,
             request: cluster.request_of(node, now_ms),

@@ -28,6 +28,9 @@ pub enum Nodes {
     /// The control planes, one after another in the order of their names. An interrupted one is
     /// therefore picked again.
     ControlPlanes,
+    /// One canary in each pool, one pool after another and workers first. The rest of a pool follows
+    /// its canary, as many at a time as the disruption policy allows.
+    CanariesFirst,
 }
 
 /// A condition that ends a pass.
@@ -88,6 +91,7 @@ pub const UPGRADE: &[(Stage, Pass)] = &[
 /// The passes for one configuration generation.
 pub const CONFIGURATION: &[(Stage, Pass)] = &[
     (Stage::Check, Pass::wait_for(Gate::Preconditions)),
+    (Stage::Hosts, Pass::new(Nodes::CanariesFirst, JobKind::UpdateHost).with_late_nodes()),
     (Stage::Prepare, PREPARE),
     (Stage::Snapshot, Pass::wait_for(Gate::Snapshot)),
     (Stage::Etcd, Pass::wait_for(Gate::Etcd)),

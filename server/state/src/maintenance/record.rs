@@ -269,6 +269,9 @@ impl Rollout {
 pub enum Stage {
     /// The versions of the etcd members are checked.
     Check,
+    /// The machines get their host settings, which later stages may need to pull images. Only
+    /// configuration changes have this stage.
+    Hosts,
     /// The affected machines check that they can apply the update, and download binaries and
     /// images.
     Prepare,

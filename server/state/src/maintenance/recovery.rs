@@ -1,6 +1,8 @@
 //! Decides when a control plane that is down is repaired or rebooted. Both need only its agent, and
 //! use no disruption budget.
 
+use muster_cluster::configuration::difference::Component;
+
 use super::{
     Recovery, SLOW_MS,
     record::{Cycle, MaintenanceRequest, Purpose, Step},
@@ -30,7 +32,8 @@ impl Node {
             !cluster.is_connected() || self.preflight.as_ref().is_some_and(|report| !report.unready_pods.is_empty());
         self.is_control_plane()
             && self.maintenance.removal.is_none()
-            && (!self.stopped_pods().is_empty() || (is_unready && !self.local_changes().is_empty()))
+            && (!self.stopped_pods().is_empty()
+                || (is_unready && self.local_changes().iter().any(|it| it.component != Component::Host)))
     }
 }
 

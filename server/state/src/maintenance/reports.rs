@@ -67,6 +67,7 @@ impl State {
             JobKind::UpgradeEtcd
                 | JobKind::UpdateControlPlane
                 | JobKind::UpdateKubeconfigs
+                | JobKind::UpdateHost
                 | JobKind::RepairControlPlane
         ) {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);

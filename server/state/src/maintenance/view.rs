@@ -112,6 +112,9 @@ pub struct Machine {
     pub needs: JobKinds,
     /// The machine's result in the rollout's current run.
     pub result: UpdateResult,
+    /// Whether the machine has applied its pool's host settings in the rollout's current run, and has
+    /// none of its own.
+    pub proves_host_settings: bool,
     /// Whether the leader must check the change of this control plane's encryption keys before its
     /// update.
     pub needs_key_check: bool,

@@ -127,5 +127,6 @@ fn proxy_errors_are_distinguished_from_api_server_errors() {
     ] {
         let line = format!("{request}{end}");
         assert_eq!(diagnose([line.as_str()]).unwrap().message.contains("NO_PROXY"), is_of_proxy, "{end}");
+        assert_eq!(diagnose([line.as_str()]).unwrap().cause == Cause::Forbidden, end.contains("User"), "{end}");
     }
 }

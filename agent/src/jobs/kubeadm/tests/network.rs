@@ -136,7 +136,7 @@ async fn preflight_warns_if_a_service_that_the_join_needs_is_unreachable() {
             },
             "Registry",
             "/k8s/kube-proxy:v1.34.3",
-            "HTTPS_PROXY",
+            "host.proxy",
         ),
         (
             |b, requirements| {
@@ -247,7 +247,7 @@ async fn correctly_configured_machine_has_no_findings() {
 async fn preflight_warns_about_an_unreachable_registry_unless_containerd_has_a_mirror_for_it() {
     for (config_path, file, expected) in [
         ("", "certs.d/127.0.0.1:1", Some("config_path")),
-        ("/etc/containerd/certs.d", "certs.d/docker.io", Some("HTTPS_PROXY")),
+        ("/etc/containerd/certs.d", "certs.d/docker.io", Some("host.proxy")),
         ("/etc/containerd/certs.d", "certs.d/127.0.0.1:1", None),
         ("/etc/containerd/mirrors", "mirrors/_default", None),
     ] {
@@ -260,6 +260,15 @@ async fn preflight_warns_about_an_unreachable_registry_unless_containerd_has_a_m
             None => assert_eq!(report.finding("Registry"), None, "{file}"),
         }
     }
+}
+
+#[tokio::test]
+async fn directory_of_a_registry_hides_the_default_mirror() {
+    let (host, requirements) = (TestHost::new(), Requirements { image_repository: CLOSED.into(), ..in_cluster() });
+    host.write(CONFIG, "sandbox_image = 'local/pause:1'\n  config_path = \"/etc/containerd/certs.d\"");
+    host.write("/etc/containerd/certs.d/_default/hosts.toml", "");
+    host.write("/etc/containerd/certs.d/127.0.0.1:1/README", "");
+    assert!(host.preflight(&requirements).await.finding("Registry").is_some());
 }
 
 #[tokio::test]
@@ -281,8 +290,8 @@ fn hint_is_appended_to_the_original_failure_message() {
     }
     for (words, fix) in [
         ("failed to get sandbox image \"k/pause:3.8\": failed to pull image: i/o timeout", "sandbox_image"),
-        ("failed to pull image: http: server gave HTTP response to HTTPS client", "hosts.toml"),
-        ("failed to pull image: x509: certificate signed by unknown authority", "trust store"),
+        ("failed to pull image: http: server gave HTTP response to HTTPS client", "host.registries"),
+        ("failed to pull image: x509: certificate signed by unknown authority", "host.trustedCAs"),
         ("x509: certificate is valid for 10.96.0.1, 10.0.0.4, not 203.0.113.9", "certSANs"),
         ("x509: certificate has expired or is not yet valid: current time", "clocks"),
         ("dial tcp: lookup k8s.prod on 127.0.0.53:53: server misbehaving", "/etc/hosts"),

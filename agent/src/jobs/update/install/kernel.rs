@@ -3,6 +3,7 @@
 use muster_cluster::Cause;
 
 use crate::host::content::read_text;
+use crate::jobs::configuration::host::{read_sysctl, sysctl_path};
 use crate::jobs::update::Upgrade;
 use crate::jobs::{failed, map_failure_message};
 use crate::report::JobResult;
@@ -17,13 +18,9 @@ const BRIDGE_NETFILTER: &str = "br_netfilter";
 const SYSCTLS: [&str; 3] =
     ["net.ipv4.ip_forward", "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables"];
 const IPV6_FORWARDING: &str = "net.ipv6.conf.all.forwarding";
-/// A shell script that writes `$1` to the file `$2`. A minimal system has no `sysctl` command.
-const WRITE: &str = r#"echo "$1" >"$2""#;
-
-/// Returns the file of a sysctl. A key with slashes may contain an interface name with dots.
-fn path_of(key: &str) -> String {
-    format!("/proc/sys/{}", if key.contains('/') { key.to_owned() } else { key.replace('.', "/") })
-}
+/// A shell script that writes `$1` to the file `$2`. A minimal system has no `sysctl` command, and dash's
+/// own `printf` does not name the kernel's error.
+const WRITE: &str = r#"env printf '%s\n' "$1" >"$2""#;
 
 impl Upgrade<'_> {
     /// Configures the kernel. Fails without overlayfs only if `needs_overlay` is set, because
@@ -43,18 +40,24 @@ impl Upgrade<'_> {
         let lines: Vec<String> = settings.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
         self.write_generated(SYSCTL_FILE, &lines.concat())?;
         for (key, value) in settings.iter().filter(|(key, value)| self.sysctl(key) != *value) {
-            let describe = |why| format!("cannot set the sysctl {key} to {value}: {why}");
-            let written = self.run("sh", &["-c", WRITE, "sh", value, &path_of(key)]).await;
-            written.map_err(|outcome| map_failure_message(outcome, describe))?;
+            self.set_sysctl(key, value).await?;
         }
         Ok(())
     }
 
+    /// Sets a sysctl until the next boot.
+    pub(in crate::jobs::update) async fn set_sysctl(&self, key: &str, value: &str) -> Result<(), JobResult> {
+        let describe = |why| format!("cannot set the sysctl {key} to {value}: {why}");
+        let written = self.run("sh", &["-c", WRITE, "sh", value, &sysctl_path(key)]).await;
+        written.map(drop).map_err(|outcome| map_failure_message(outcome, describe))
+    }
+
     /// Loads `module`, unless the kernel already has its feature.
-    async fn load_module(&self, module: &str) -> Result<(), JobResult> {
+    pub(in crate::jobs::update) async fn load_module(&self, module: &str) -> Result<(), JobResult> {
         let is_present = match module {
             OVERLAY => read_text(self.host, "/proc/filesystems").split_whitespace().any(|name| name == OVERLAY),
-            _ => self.host.exists(&path_of(SYSCTLS[1])),
+            BRIDGE_NETFILTER => self.host.exists(&sysctl_path(SYSCTLS[1])),
+            _ => self.host.exists(&format!("/sys/module/{}", module.replace('-', "_"))),
         };
         if is_present {
             return Ok(());
@@ -70,7 +73,7 @@ impl Upgrade<'_> {
     }
 
     fn sysctl(&self, key: &str) -> String {
-        read_text(self.host, &path_of(key)).trim().to_owned()
+        read_sysctl(self.host, key)
     }
 
     /// Returns the keys and values to set, in order. Omits those that the kernel lacks.
@@ -92,7 +95,7 @@ impl Upgrade<'_> {
             }
             settings.push((IPV6_FORWARDING.to_owned(), "1"));
         }
-        settings.retain(|(key, _)| self.host.exists(&path_of(key)));
+        settings.retain(|(key, _)| self.host.exists(&sysctl_path(key)));
         settings
     }
 }

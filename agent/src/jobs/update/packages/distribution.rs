@@ -1,12 +1,14 @@
 //! Installs packages from the machine's own repositories, for `software: packages`: containerd, runc,
 //! and what the Kubernetes packages depend on.
 
-use super::{APT, CACHE, DNF_CACHE, Manager, NONINTERACTIVE_ENV};
+use muster_cluster::Cause;
+
+use super::{APT, CACHE, DEBIAN_VERSION, DNF_CACHE, Manager, NONINTERACTIVE_ENV};
 use crate::instruction::JobKind;
 use crate::jobs::update::Upgrade;
 use crate::jobs::update::binaries::{self, KUBEADM, Program};
 use crate::jobs::update::runtime::CHANGING;
-use crate::jobs::{map_failure_message, write_failure};
+use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 
 const RUNTIME_PACKAGES: [&str; 2] = ["containerd", "runc"];
@@ -116,6 +118,26 @@ impl Upgrade<'_> {
             let fix = "check the machine's own repositories";
             map_failure_message(outcome, |why| format!("the Kubernetes packages need {list} ({why}): {fix}"))
         })
+    }
+
+    /// Installs `packages` from the machine's own repositories. Removes none, and upgrades only what they need.
+    pub(in super::super) async fn install_own_packages(&self, packages: &[&str]) -> Result<(), JobResult> {
+        let manager = self.host.exists(DEBIAN_VERSION).then_some(Manager::Apt).or_else(|| self.rpm_manager());
+        let manager = manager
+            .ok_or_else(|| failed(Cause::PreflightFailed, "this machine has none of apt, dnf, yum and zypper"))?;
+        let command = match manager {
+            // Without the last option, apt reads an unknown name as a regular expression.
+            Manager::Apt => {
+                [&APT[..4], &APT[6..], &["--no-install-recommends", "-oAPT::Cmd::Pattern-Only=true"]].concat()
+            }
+            Manager::Dnf(program) => vec![program, "install", "-y"],
+            Manager::Zypper => vec!["zypper", "--non-interactive", "install", "--no-recommends"],
+        };
+        self.refresh_own_lists(manager).await?;
+        self.reporter.line(format!("$ {} install {}", command[0], packages.join(" ")));
+        self.run("env", &[&NONINTERACTIVE_ENV[..], &command, packages].concat()).await?;
+        // rpm does not fsync.
+        self.host.sync_dirs(&["/usr/bin", "/var/lib"]).map_err(write_failure("/usr/bin"))
     }
 
     /// Holds the Kubernetes packages, so that a system upgrade does not change their version. dnf and

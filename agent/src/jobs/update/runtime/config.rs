@@ -5,6 +5,7 @@ use muster_cluster::release::minor;
 use serde_json::Value;
 
 use super::{CNI_DIR, Runtime, RuntimeChange, SOCKET, STAGED_CONTAINERD};
+use crate::host::commands::first_line;
 use crate::host::content::read_text;
 use crate::host::{Host, ImageState};
 use crate::jobs::update::Upgrade;
@@ -15,8 +16,8 @@ use crate::report::JobResult;
 
 pub(super) const CONFIG: &str = "/etc/containerd/config.toml";
 
-/// The start of the line that names the sandbox image in a generated configuration.
-const SANDBOX_KEY: &str = "  sandbox_image = ";
+/// The directory of the drop-ins that a generated configuration imports. NVIDIA's toolkit writes there.
+const DROP_INS: &str = "/etc/containerd/conf.d";
 /// The names of the CRI plugin in the configuration formats 3, 2 and 1.
 const CRI_PLUGINS: [&str; 3] = ["io.containerd.cri.v1.runtime", "io.containerd.grpc.v1.cri", "cri"];
 /// The plugin that holds the CRI's image settings from format 3 on.
@@ -26,36 +27,74 @@ const ASKS_FOR_CGROUP_DRIVER: u32 = 31;
 /// The bit of `CAP_SYS_RESOURCE` in a capability set (linux/capability.h).
 const CAP_SYS_RESOURCE: u64 = 1 << 24;
 
-/// Renders a configuration in format 2, which containerd 1.6, 1.7 and 2 all read. It sets `bin_dir`,
-/// because distributions change the default.
-fn render(sandbox_image: &str, systemd_cgroups: bool, restricts_oom_score: bool) -> String {
-    let image = Value::from(sandbox_image);
-    format!(
-        r#"version = 2
-
-[plugins."io.containerd.grpc.v1.cri"]
-{SANDBOX_KEY}{image}
-  restrict_oom_score_adj = {restricts_oom_score}
-
-[plugins."io.containerd.grpc.v1.cri".cni]
-  bin_dir = "{CNI_DIR}"
-
-[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
-  runtime_type = "io.containerd.runc.v2"
-
-[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options]
-  SystemdCgroup = {systemd_cgroups}
-
-[plugins."io.containerd.grpc.v1.cri".registry]
-  config_path = "/etc/containerd/certs.d"
-"#
-    )
+/// The layout of a configuration file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Format {
+    /// Version 2, the only one that containerd 1.6 and 1.7 read.
+    Version2,
+    /// Version 3 with `bin_dir`, for containerd 2.0.
+    Version3,
+    /// Version 3 with `bin_dirs`, which replaces that key from containerd 2.1 on.
+    Version3WithBinDirs,
 }
 
-/// Replaces the sandbox image in the generated configuration `body`.
-fn with_sandbox_image(body: &str, image: &str) -> String {
-    let new = format!("{SANDBOX_KEY}{}", Value::from(image));
-    body.lines().flat_map(|line| [if line.starts_with(SANDBOX_KEY) { &new } else { line }, "\n"]).collect()
+/// The variable parts of a generated configuration.
+struct Generated {
+    sandbox_image: String,
+    systemd_cgroups: bool,
+    restricts_oom_score: bool,
+}
+
+impl Generated {
+    /// Reads what [`Self::render`] wrote.
+    fn parse(body: &str) -> Option<Self> {
+        Some(Self {
+            sandbox_image: sandbox_image_of(&toml::from_str(body).ok()?)?.to_owned(),
+            systemd_cgroups: body.contains("SystemdCgroup = true"),
+            restricts_oom_score: body.contains("restrict_oom_score_adj = true"),
+        })
+    }
+
+    /// Renders the file. It names the CNI plugins' directory, because distributions change the default.
+    fn render(&self, format: Format) -> String {
+        let Self { sandbox_image, systemd_cgroups, restricts_oom_score } = self;
+        let image = Value::from(sandbox_image.as_str());
+        let (version, runtime, images, sandbox) = match format {
+            Format::Version2 => (2, CRI_PLUGINS[1], CRI_PLUGINS[1], format!("  sandbox_image = {image}")),
+            _ => (
+                3,
+                CRI_PLUGINS[0],
+                IMAGES_PLUGIN,
+                format!("\n[plugins.\"{IMAGES_PLUGIN}\".pinned_images]\n  sandbox = {image}"),
+            ),
+        };
+        let cni = if format == Format::Version3WithBinDirs {
+            format!("bin_dirs = [\"{CNI_DIR}\"]")
+        } else {
+            format!("bin_dir = \"{CNI_DIR}\"")
+        };
+        format!(
+            r#"version = {version}
+imports = ["{DROP_INS}/*.toml"]
+
+[plugins."{runtime}"]
+  restrict_oom_score_adj = {restricts_oom_score}
+{sandbox}
+
+[plugins."{runtime}".cni]
+  {cni}
+
+[plugins."{runtime}".containerd.runtimes.runc]
+  runtime_type = "io.containerd.runc.v2"
+
+[plugins."{runtime}".containerd.runtimes.runc.options]
+  SystemdCgroup = {systemd_cgroups}
+
+[plugins."{images}".registry]
+  config_path = "/etc/containerd/certs.d"
+"#
+        )
+    }
 }
 
 /// Checks whether services lack the capability to lower an OOM score, as in some system containers.
@@ -101,14 +140,51 @@ impl Upgrade<'_> {
             return self.check_kept_config(change).await;
         }
         let image = self.sandbox_image(repository).await?;
-        let body = match own {
-            Some(body) if !self.is_install() => with_sandbox_image(body, &image),
-            _ => render(&image, self.has_systemd_cgroups(), cannot_lower_oom_score(self.host)),
+        // The cluster's requirements are known only before the join.
+        let generated = match own.filter(|_| !self.is_install()).and_then(Generated::parse) {
+            Some(kept) => Generated { sandbox_image: image.clone(), ..kept },
+            None => Generated {
+                sandbox_image: image.clone(),
+                systemd_cgroups: self.has_systemd_cgroups(),
+                restricts_oom_score: cannot_lower_oom_score(self.host),
+            },
         };
+        let body = generated.render(self.config_format().await);
         if own != Some(&body) {
             (change.config, change.sandbox_image) = (Some(with_header(&body)), Some(image));
         }
         Ok(())
+    }
+
+    /// Returns the major and minor version of the installed containerd.
+    pub(in crate::jobs::update) async fn containerd_version(&self) -> Option<(u32, u32)> {
+        first_line(self.host, "containerd", &["--version"]).await.split_whitespace().find_map(|word| {
+            let mut numbers = word.trim_start_matches('v').split('.').map(|it| it.parse().ok());
+            numbers.next()?.zip(numbers.next()?)
+        })
+    }
+
+    /// Returns the format for the installed containerd. It follows the drop-ins, because containerd 2.1.9
+    /// discards the CRI settings of files whose versions differ.
+    async fn config_format(&self) -> Format {
+        let mut drop_ins = self.host.files(DROP_INS).unwrap_or_default().into_iter().filter(|it| it.ends_with(".toml"));
+        let has_version_2 = drop_ins.any(|name| {
+            toml::from_str(&read_text(self.host, &format!("{DROP_INS}/{name}")))
+                .is_ok_and(|it: Value| it["version"] == 2)
+        });
+        match self.containerd_version().await.filter(|_| !has_version_2) {
+            Some((2, 0)) => Format::Version3,
+            Some((2.., _)) => Format::Version3WithBinDirs,
+            Some(_) | None => Format::Version2,
+        }
+    }
+
+    /// Renders a generated configuration again, for the containerd that has just been installed.
+    pub(super) async fn update_config_format(&self) -> Result<(), JobResult> {
+        let Some(generated) = generated_body(&read_text(self.host, CONFIG)).and_then(Generated::parse) else {
+            return Ok(());
+        };
+        self.write_generated(CONFIG, &generated.render(self.config_format().await))
     }
 
     /// Checks whether containerd has a configuration or a unit that may prevent its update.
@@ -216,9 +292,28 @@ impl Upgrade<'_> {
 mod tests {
     use super::*;
 
+    fn mk_generated(systemd_cgroups: bool) -> Generated {
+        Generated { sandbox_image: "a/pause:1".to_owned(), systemd_cgroups, restricts_oom_score: !systemd_cgroups }
+    }
+
+    #[test]
+    fn upgrade_of_containerd_changes_the_format_and_keeps_the_settings() {
+        for systemd in [true, false] {
+            let old = Generated::parse(&mk_generated(systemd).render(Format::Version2)).unwrap();
+            let text = old.render(Format::Version3WithBinDirs);
+            assert_eq!(
+                Generated::parse(&text).unwrap().render(Format::Version2),
+                mk_generated(systemd).render(Format::Version2)
+            );
+            let new: Value = toml::from_str(&text).unwrap();
+            assert_eq!(new["plugins"][CRI_PLUGINS[0]]["cni"], serde_json::json!({ "bin_dirs": [CNI_DIR] }));
+            assert!(new["version"] == 3 && problem(&new, systemd, "v1.30.3").is_none(), "{text}");
+        }
+    }
+
     #[test]
     fn cgroup_driver_must_match_unless_the_kubelet_asks_containerd_for_it() {
-        let generated = |systemd| toml::from_str::<Value>(&render("a/pause:1", systemd, false)).unwrap();
+        let generated = |systemd| toml::from_str::<Value>(&mk_generated(systemd).render(Format::Version2)).unwrap();
         for (has, wanted) in [(true, true), (false, false), (true, false), (false, true)] {
             assert_eq!(problem(&generated(has), wanted, "v1.34.3").is_none(), has == wanted);
         }

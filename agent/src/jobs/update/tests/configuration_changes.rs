@@ -59,6 +59,7 @@ impl Generation {
         let part = Part { generation: self.number, digest: self.number.to_string(), ..Part::default() };
         let node = NodeConfiguration {
             node_name: "n1".to_owned(),
+            host_generation: 0,
             endpoint: String::new(),
             control_plane: Part {
                 files: self.files.iter().map(|(path, _)| (*path).to_owned()).collect(),

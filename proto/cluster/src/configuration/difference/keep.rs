@@ -77,7 +77,8 @@ impl Difference {
             Component::KubeadmConfig => (cluster, Vec::new()),
             Component::KubeletConfig => (Section::Kubeadm("kubelet"), Vec::new()),
             Component::ProxyConfig => (Section::Kubeadm("proxy"), Vec::new()),
-            Component::Kubelet | Component::File | Component::ProxyDaemonSet | Component::DnsDeployment => return None,
+            Component::Kubelet | Component::File | Component::Host => return None,
+            Component::ProxyDaemonSet | Component::DnsDeployment => return None,
         };
         Some((section, parents.into_iter().map(str::to_owned).chain(split_path(&self.name)).collect()))
     }

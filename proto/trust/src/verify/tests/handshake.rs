@@ -120,7 +120,8 @@ fn wrong_pin_fails_handshake_with_pin_mismatch() {
     let expected = Pin::of_certificate(other.root.der()).unwrap();
     let seen = vec![Pin::of_certificate(fleet.root.der()).unwrap()];
     let error = std::io::Error::other(outcome.client_error.unwrap());
-    assert_eq!(VerifyError::find(&error), Some(VerifyError::PinMismatch { expected, seen }));
+    let issuer = crate::x509::parse(fleet.server.der()).unwrap().subject().to_string();
+    assert_eq!(VerifyError::find(&error), Some(VerifyError::PinMismatch { expected, seen, issuer }));
     assert!(error.to_string().contains(&expected.to_string()), "{error}");
     assert!(outcome.server_error.is_some());
 }

@@ -85,8 +85,10 @@ fn root_with_same_name_and_different_key_is_rejected() {
     let rest = [fake.der().clone(), fake_root.der().clone()];
     let error = pinned(&fleet).check(&leaf.der, &rest, now()).unwrap_err();
     let (expected, seen) = (pin_of(&fleet.root), pin_of(&fake_root));
-    assert_eq!(error, VerifyError::PinMismatch { expected, seen: vec![seen] });
+    let issuer = crate::x509::parse(fake.der()).unwrap().subject().to_string();
     let text = error.to_string();
+    assert!(!issuer.is_empty() && text.contains(&issuer), "{text}");
+    assert_eq!(error, VerifyError::PinMismatch { expected, seen: vec![seen], issuer });
     assert!(text.contains(&expected.to_string()) && text.contains(&seen.to_string()), "{text}");
 }
 
@@ -95,7 +97,8 @@ fn chain_without_root_reports_pin_mismatch() {
     let fleet = mk_fleet();
     let leaf = fleet.leaf(Role::Server, "1");
     let error = pinned(&fleet).check(&leaf.der, &[fleet.server.der().clone()], now()).unwrap_err();
-    assert_eq!(error, VerifyError::PinMismatch { expected: pin_of(&fleet.root), seen: vec![] });
+    let issuer = crate::x509::parse(fleet.server.der()).unwrap().subject().to_string();
+    assert_eq!(error, VerifyError::PinMismatch { expected: pin_of(&fleet.root), seen: vec![], issuer });
     assert!(error.to_string().contains("no self-signed certificate"));
 }
 

@@ -104,7 +104,10 @@ pub(super) fn changes(
     plan: Option<&WirePlan>,
 ) -> Vec<String> {
     let mut lines = cluster.spec.changes(new);
-    lines.extend(changed_files.iter().map(|path| format!("spec.files[{path}]: the content has changed")));
+    lines.extend(changed_files.iter().map(|key| match key.strip_prefix(muster_cluster::host::KEY_PREFIX) {
+        Some(path) => format!("spec.host: the content of {path} has changed"),
+        None => format!("spec.files[{key}]: the content has changed"),
+    }));
     // Without a rollout, a new version only records what the cluster already runs.
     let recorded = lines.iter().position(|line| line.starts_with(cluster_version::FIELD));
     if let Some(plan) = plan.filter(|plan| plan.from != plan.to) {

@@ -149,7 +149,8 @@ impl Model {
             let node = self.node(at)?;
             let (Disk { content, kubelet_version, certificates, member, .. }, work) = (&it.disk, self.work_of(at));
             let keys: Vec<String> = content.keys().into_iter().map(|key| key.0).collect();
-            let files = (keys, content.verbosity, content.max_pods, kubelet_version, certificates, member);
+            let files =
+                (keys, content.verbosity, content.max_pods, it.disk.host.0, kubelet_version, certificates, member);
             Some(format!("\n{} {work:?} {:?} {files:?} {}: {}", it.name, it.faults, node.phase, node.message))
         };
         let machines: String = self.machines.iter().enumerate().filter_map(machine).collect();
@@ -440,6 +441,7 @@ fn data_histories() -> impl Strategy<Value = Vec<Op>> {
         1 => Just(Edit::AddReadKey),
         1 => Just(Edit::ApiServer),
         1 => Just(Edit::Kubelet),
+        2 => Just(Edit::Host),
         2 => earlier().prop_map(Edit::Revert),
     ];
     let op = prop_oneof![

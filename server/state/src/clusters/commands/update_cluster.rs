@@ -1,5 +1,6 @@
 use std::collections::BTreeSet;
 
+use muster_cluster::host::is_host_field;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -20,8 +21,9 @@ const AUDITED_CHANGE_BYTES_MAX: usize = 200;
 const AUDITED_CHANGES_BYTES_MAX: u64 = 1_800;
 /// The prefixes of the paths that decide what runs as root on a cluster's machines, in the order in
 /// which an audit record lists them. Other changes follow, so that filler cannot displace these.
-const AUDITED_FIRST: [&str; 5] = [
+const AUDITED_FIRST: [&str; 6] = [
     "spec.kubernetes.packageRepository",
+    "spec.host",
     "spec.kubernetes.",
     "spec.kubeadm.cluster.imageRepository",
     "spec.files",
@@ -62,6 +64,11 @@ impl UpdateCluster {
         let files = self.generations.last().into_iter().flat_map(|generation| &generation.settings.files);
         let files =
             files.filter(|new| !stored.iter().any(|old| old.path == new.path && old.content_hash == new.content_hash));
+        let hashes =
+            |generation: &Generation| generation.settings.host.as_ref().map(|it| it.hashes.clone()).unwrap_or_default();
+        let (old, mut sources) =
+            (hashes(cluster.configuration.desired()), self.generations.last().map(hashes).unwrap_or_default());
+        sources.retain(|path, hash| old.get(path) != Some(hash));
         let clip = |text: &str| crate::limits::clip_to(text, AUDITED_CHANGE_BYTES_MAX);
         let fields = cluster.spec.changed_fields(&self.spec).into_iter().map(|(path, values)| match values {
             Some((old, new)) => (audit_rank(&path), msg::changed_field(&clip(&path), &clip(&old), &clip(&new))),
@@ -69,6 +76,7 @@ impl UpdateCluster {
         });
         let mut ranked: Vec<_> = files
             .map(|file| (audit_rank("spec.files"), msg::new_file_content(&file.path)))
+            .chain(sources.keys().map(|path| (audit_rank("spec.host"), msg::new_host_content(&clip(path)))))
             .chain(fields)
             .chain(self.tokens.replace.then(|| (0, msg::replaced_node_tokens())))
             .collect();
@@ -195,6 +203,7 @@ impl UpdateCluster {
 }
 
 fn audit_rank(path: &str) -> usize {
+    let path = if is_host_field(path) { "spec.host" } else { path };
     AUDITED_FIRST.iter().take_while(|prefix| !path.starts_with(**prefix)).count()
 }
 

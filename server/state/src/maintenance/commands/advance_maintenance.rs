@@ -212,6 +212,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         Stage::ControlPlanes if generation.is_some() => msg::stage_configure_control_planes(),
         Stage::Settings if generation.is_some() => msg::stage_control_planes_configured(),
         Stage::Kubelets if generation.is_some() => switch.unwrap_or_else(msg::stage_configure_kubelets),
+        Stage::Hosts => msg::stage_hosts(),
         Stage::Publish => msg::stage_publish(),
         Stage::Check => msg::stage_check(),
         Stage::Prepare => {

@@ -1,6 +1,6 @@
 //! Plans a rollout from its list of passes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Planner;
 use crate::{
@@ -37,7 +37,7 @@ enum Verdict {
 impl Pass {
     fn includes(&self, machine: &Machine) -> bool {
         self.job.is_some_and(|job| machine.needs.contains(job))
-            && (self.nodes == Nodes::All || machine.is_control_plane())
+            && (self.nodes != Nodes::ControlPlanes || machine.is_control_plane())
     }
 }
 
@@ -62,7 +62,10 @@ impl<'a> Planner<'a> {
             return Some(Next::Move(Move::EnterStage(*stage)));
         }
         for (stage, pass) in rest {
-            if *stage != rollout.stage {
+            if *stage == Stage::Hosts && self.pending(pass).next().is_none() {
+                // Most changes have no host settings, and show no such stage.
+                continue;
+            } else if *stage != rollout.stage {
                 return Some(Next::Move(Move::EnterStage(*stage)));
             } else if pass.disruption == Some(Disruption::Evict)
                 && self.machines().any(|(_, it)| pass.includes(it) || it.is_updating())
@@ -123,6 +126,12 @@ impl<'a> Planner<'a> {
             }
             return is_done;
         }
+        if pass.nodes == Nodes::CanariesFirst {
+            if self.is_scheduled(rollout.overrides) {
+                self.run_canaries_first(pass, job, rollout.overrides);
+            }
+            return false;
+        }
         let is_sequential = pass.nodes == Nodes::ControlPlanes;
         let is_running = self.machines().any(|(_, it)| it.activity == Activity::Running(job));
         // A control plane that joined late must accept a new configuration before another runs it.
@@ -140,6 +149,26 @@ impl<'a> Planner<'a> {
             }
         }
         false
+    }
+
+    /// Plans the jobs of a pass with [`Nodes::CanariesFirst`].
+    fn run_canaries_first(&mut self, pass: &Pass, job: JobKind, overrides: &[Override]) {
+        let proven: BTreeSet<usize> =
+            self.machines().filter(|(_, it)| it.proves_host_settings).map(|(_, it)| it.pool).collect();
+        let mut has_canary =
+            self.machines().any(|(_, it)| it.activity == Activity::Running(job) && !proven.contains(&it.pool));
+        let mut pending: Vec<_> =
+            self.pending(pass).filter(|(_, it)| it.activity == Activity::Idle && !it.is_at_work()).collect();
+        pending.sort_by_key(|(_, it)| it.is_control_plane());
+        for (at, machine) in pending {
+            let is_canary = !proven.contains(&machine.pool);
+            if is_canary && has_canary {
+                self.wait(Wait::Canary(machine.pool));
+            } else if !self.moved[at] {
+                self.start_job(at, job, overrides);
+                has_canary |= is_canary && self.moved[at];
+            }
+        }
     }
 
     /// Plans the maintenance cycles of a pass that drains its nodes.

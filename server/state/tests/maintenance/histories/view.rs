@@ -158,6 +158,7 @@ impl Cluster {
             }),
             pool: it.pool,
             role: if it.control_plane { Role::ControlPlane } else { Role::Worker },
+            proves_host_settings: false,
             needs_key_check: false,
             may_download_late: it.may_download_late && it.able,
             task: None,

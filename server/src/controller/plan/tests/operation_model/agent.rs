@@ -31,6 +31,8 @@ pub(super) enum Impact {
     None,
     /// It stops the machine's components for a while.
     Restart,
+    /// It restarts the container runtime, while the containers keep running.
+    Runtime,
     JoinEtcd,
     Wipe,
 }
@@ -45,7 +47,8 @@ impl Impact {
             // Without consent, the agent writes only to an empty disk.
             K::InstallOs if matches!(job.argument(), JobArgument::OsInstall(it) if !it.wipe.is_empty()) => Self::Wipe,
             K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
-            K::ReissueKubeletCertificate | K::ImportImages => Self::None,
+            K::ReissueKubeletCertificate | K::ImportImages | K::PrepareHost => Self::None,
+            K::UpdateHost => Self::Runtime,
             kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
         }
@@ -89,6 +92,7 @@ impl Machine {
             kubeadm_version: version.into(),
             kubelet_version: version.into(),
             join_phases: vec!["preflight".into(), "etcd-join".into()],
+            host_digest: if self.runs_from_memory { String::new() } else { disk.host.1.clone() },
             ..Preflight::default()
         };
         if self.runs_from_memory {
@@ -107,7 +111,7 @@ impl Machine {
         let ca_lost = || Finding { check: CA_LOST.into(), message: "admin.conf".into(), fatal: false };
         Preflight {
             api_server_version: disk.api_server_version.clone(),
-            generation: control_plane.generation.max(kubelet.generation),
+            generation: control_plane.generation.max(kubelet.generation).max(disk.applied.host_generation),
             control_plane_digest: control_plane.digest.clone(),
             kubelet_digest: kubelet.digest.clone(),
             has_encryption_config: has_keys,
@@ -241,10 +245,23 @@ impl Model {
             (JobKind::ReconcileControlPlane, _) => disk.lacks_ca = false,
             (JobKind::ReissueKubeletCertificate, _) => disk.kubelet_expired = false,
             (JobKind::Reboot, _) => *boots += 1,
+            (JobKind::PrepareHost | JobKind::UpdateHost, _) => return self.configure_host(at, job),
             (JobKind::UpdateKubelet | JobKind::UpdateControlPlane, argument) => {
                 return self.update(at, job.kind, argument);
             }
             _ => {}
+        }
+        Ok(())
+    }
+
+    fn configure_host(&mut self, at: usize, job: &Job) -> Result<(), String> {
+        let number = job.argument().update_target().unwrap().generation;
+        let settings = &self.cluster().configuration.generation(number).ok_or("the generation is gone")?.settings;
+        let host = (settings.for_host("", "", &[]).sysctls["vm.a"].as_u64().unwrap_or(0), settings.host_digest("", ""));
+        let disk = &mut self.machines[at].disk;
+        disk.host = host;
+        if job.kind == JobKind::UpdateHost {
+            disk.applied.host_generation = number;
         }
         Ok(())
     }
@@ -257,7 +274,8 @@ impl Model {
         }
         if matches!(kind, JobKind::Init | JobKind::JoinPrepare | JobKind::JoinWorker) {
             let (content, applied) = self.delivered(at, &self.cluster().configuration.published);
-            self.machines[at].disk = Disk { content, applied, ..Disk::default() };
+            self.machines[at].disk =
+                Disk { content, applied, host: self.machines[at].disk.host.clone(), ..Disk::default() };
         }
         if kind != JobKind::JoinPrepare {
             self.start_components(at, &self.cluster().spec.kubernetes.version.clone());
@@ -282,7 +300,8 @@ impl Model {
         let snapshot = self.cluster().snapshots.kept.iter().find(|it| it.number == target.snapshot).unwrap();
         let (data, Disk { content, applied, api_server_version, .. }) = self.snapshots[&snapshot.key.id].clone();
         (self.data, self.world.etcd) = (data, Vec::new());
-        self.machines[at].disk = Disk { content, applied, ..Disk::default() };
+        self.machines[at].disk =
+            Disk { content, applied, host: self.machines[at].disk.host.clone(), ..Disk::default() };
         self.start_components(at, &api_server_version);
     }
 

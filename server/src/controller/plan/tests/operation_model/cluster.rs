@@ -28,6 +28,8 @@ pub(super) struct ClusterFile {
     pub(super) verbosity: u64,
     /// The kubelet's `maxPods`.
     pub(super) max_pods: u64,
+    /// A sysctl of all hosts, or 0 without host settings. A node has it in [`Disk::host`] instead.
+    pub(super) sysctl: u64,
 }
 
 impl ClusterFile {
@@ -39,6 +41,7 @@ impl ClusterFile {
             encryption: contents[PATH].to_string(),
             verbosity: verbosity.unwrap().parse().unwrap(),
             max_pods: settings.kubelet["maxPods"].as_u64().unwrap() - 1,
+            sysctl: 0,
         }
     }
 
@@ -50,6 +53,7 @@ impl ClusterFile {
             "extraVolumes": [{ "name": "encryption", "hostPath": directory, "mountPath": directory }],
         } });
         spec.kubeadm.kubelet = json!({ "maxPods": self.max_pods + 1 });
+        spec.host.sysctls = if self.sysctl == 0 { Value::Null } else { json!({ "vm.a": self.sysctl }) };
         spec.files = vec![ManagedFile { path: PATH.into(), source: "config.json".into(), ..ManagedFile::default() }];
         Contents::from([(PATH.to_owned(), self.encryption.clone().into())])
     }
@@ -135,6 +139,8 @@ pub(super) struct Disk {
     /// The ID of the etcd member whose data it holds.
     pub(super) member: Option<String>,
     pub(super) content: ClusterFile,
+    /// The value of its sysctl, and the digest of its host settings.
+    pub(super) host: (u64, String),
     /// The agent's record of what it has applied.
     pub(super) applied: NodeConfiguration,
     /// The number of updates that have changed its content.
@@ -220,7 +226,12 @@ impl Machine {
     /// Checks whether the machine has the parts of `file` that apply to its role.
     pub(super) fn has(&self, file: &ClusterFile) -> bool {
         let own = &self.disk.content;
-        if self.is_control_plane { own == file } else { own.max_pods == file.max_pods }
+        let has_content = if self.is_control_plane {
+            *own == ClusterFile { sysctl: 0, ..file.clone() }
+        } else {
+            own.max_pods == file.max_pods
+        };
+        has_content && self.disk.host.0 == file.sysctl
     }
 
     pub(super) fn write_key(&self) -> Option<Key> {

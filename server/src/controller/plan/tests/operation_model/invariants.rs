@@ -205,7 +205,10 @@ impl Model {
                 (Invariant::Quorum, self.can_spare(at)),
                 (Invariant::Drains, !(0..MACHINES).any(|it| self.is_drain_progressing(it))),
             ],
-            Impact::Restart => vec![(Invariant::Concurrency, self.has_room(at, |it| self.is_in_maintenance(it)))],
+            Impact::Runtime if machine.is_control_plane => vec![(Invariant::Exclusion, is_alone)],
+            Impact::Restart | Impact::Runtime => {
+                vec![(Invariant::Concurrency, self.has_room(at, |it| self.is_in_maintenance(it)))]
+            }
         };
         self.check_start(&checks, &self.waived_for(at, job.kind), &what);
         let memory = &mut self.memory.nodes[at];
@@ -229,7 +232,7 @@ impl Model {
                 (Certificates::Valid, None) => Vec::new(),
             },
             _ if follows_drain(kind) && is_out_of_service => waived_by(Some(Urgency::Now)).to_vec(),
-            JobKind::UpdateControlPlane if self.memory.rollout_ignores_window => vec![Window],
+            JobKind::UpdateControlPlane | JobKind::UpdateHost if self.memory.rollout_ignores_window => vec![Window],
             _ => Vec::new(),
         }
     }

@@ -34,7 +34,8 @@ impl Model {
     /// Applies the file that describes what runs, and returns each machine's number of updates. Returns
     /// `None` if there is no such file, or if Muster has a reason to refuse any change.
     fn adopt(&mut self) -> Option<Vec<u32>> {
-        let file = self.members().next()?.disk.content.clone();
+        let disk = &self.members().next()?.disk;
+        let file = ClusterFile { sysctl: disk.host.0, ..disk.content.clone() };
         let is_upgrading = self.cluster().maintenance.running().is_some_and(|it| !it.releases.is_empty());
         let has_failure = self.world.state.nodes.values().any(|node| node.maintenance.failure.is_some());
         let is_healthy = self.has_quorum() && self.members().all(|it| it.has(&file) && it.is_up() && !it.disk.has_left);

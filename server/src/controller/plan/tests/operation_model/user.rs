@@ -44,6 +44,7 @@ pub(super) enum Edit {
     RemoveKey,
     ApiServer,
     Kubelet,
+    Host,
     /// Returns to an earlier file.
     Revert(usize),
 }
@@ -145,6 +146,8 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::CloseWindow, Op::Upgrade(Now)],
         vec![Op::RelaxLimits, Op::Inject(worker, Fault::FailingJob), Op::Apply(Edit::Kubelet)],
         vec![Op::Apply(Edit::Kubelet)],
+        vec![Op::Apply(Edit::Host)],
+        vec![Op::Inject(worker, Fault::FailingJob), Op::Apply(Edit::Host)],
         vec![Op::Apply(Edit::AddKey)],
         vec![Op::Join(SPARE_CONTROL_PLANE)],
         vec![Op::NetworkBoot(SPARE_WORKER)],
@@ -282,6 +285,7 @@ impl Model {
             Edit::RemoveKey => last.with_keys(&keys[..keys.len().max(2) - 1]),
             Edit::ApiServer => ClusterFile { verbosity: u64::from(serial), ..last.clone() },
             Edit::Kubelet => ClusterFile { max_pods: u64::from(serial), ..last.clone() },
+            Edit::Host => ClusterFile { sysctl: u64::from(serial), ..last.clone() },
             Edit::Revert(at) => pick(&self.files, at).unwrap().clone(),
         }
     }

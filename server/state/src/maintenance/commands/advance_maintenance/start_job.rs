@@ -103,7 +103,8 @@ fn check(
     let needs = cluster.needs_of(node);
     // Everything else follows the download and the snapshot, and the kubelet's update needs a drain.
     let is_prepared = !needs.contains(JobKind::PrepareUpdate) && cluster.maintenance.stage() > Some(Stage::Snapshot);
-    let is_in_order = kind.prepares_update() || (is_prepared && kind != JobKind::UpdateKubelet);
+    let is_in_order =
+        kind.prepares_update() || kind == JobKind::UpdateHost || (is_prepared && kind != JobKind::UpdateKubelet);
     let cleared = cluster.key_clearance(node, now_ms).map_or(&[][..], |clearance| &clearance.keys);
     let keeps_data_readable = kind != JobKind::UpdateControlPlane
         || (!cluster.needs_key_check(node, now_ms) && target.cleared_keys == cleared);

@@ -1,5 +1,4 @@
-//! Predicts which requests of a Go binary use an HTTP proxy, following
-//! golang.org/x/net/http/httpproxy.
+//! Decides which requests use an HTTP proxy, as Go's golang.org/x/net/http/httpproxy does.
 
 use std::net::IpAddr;
 
@@ -14,15 +13,24 @@ pub struct Proxy {
     pub exceptions: String,
 }
 
+/// Returns the value of the variable `name`, or else that of its lower-case form.
+pub(crate) fn setting(variable: &impl Fn(&str) -> Option<String>, name: &str) -> Option<String> {
+    [name, &name.to_lowercase()].into_iter().filter_map(variable).find(|text| !text.is_empty())
+}
+
 impl Proxy {
     /// Reads the proxy settings, using `variable` to look up environment variables. Returns `None`
     /// if no HTTPS proxy is set.
     pub fn from_env(variable: impl Fn(&str) -> Option<String>) -> Option<Self> {
-        let either =
-            |name: &str| [name, &name.to_lowercase()].into_iter().filter_map(&variable).find(|text| !text.is_empty());
-        let url = either("HTTPS_PROXY")?;
-        let address = url.rsplit('@').next()?.rsplit("://").next()?.trim_end_matches('/').to_owned();
-        Some(Self { address, exceptions: either("NO_PROXY").unwrap_or_default() })
+        Some(Self::new(&setting(&variable, "HTTPS_PROXY")?, &variable))
+    }
+
+    pub(crate) fn new(url: &str, variable: &impl Fn(&str) -> Option<String>) -> Self {
+        let address = url.rsplit('@').next().and_then(|it| it.rsplit("://").next()).unwrap_or(url);
+        Self {
+            address: address.trim_end_matches('/').to_owned(),
+            exceptions: setting(variable, "NO_PROXY").unwrap_or_default(),
+        }
     }
 
     /// Checks whether a request to `host` and `port` would use the proxy. Like Go, this does not
