@@ -12,8 +12,9 @@
 #   update          A rollout moves the address before it restarts the holder's API server
 #   second-cluster  Preflight refusals; a second cluster on the subnet, which changes its address and then gives it up
 #   ipv6            An IPv6 cluster, whose virtual IP never becomes the node's own address
+#   macvlan         A cluster whose virtual IP is on macvlan links, where a control plane joins and returns beside the holder
 set -euo pipefail
-SECTIONS=(drift foreign-vrrp load split unready starved power-loss reboot update second-cluster ipv6)
+SECTIONS=(drift foreign-vrrp load split unready starved power-loss reboot update second-cluster ipv6 macvlan)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -293,6 +294,44 @@ test_ipv6() {
   node exec n5 sh -c 'systemctl stop muster-agent && muster-agent reset --yes --force' >"$WORK/reset.log" 2>&1
   check "a reset removes the address and the unit" "$(holders $address)$(node exec n5 find /etc/muster /etc/systemd/system -name '*virtual-ip*')" ""
   node down n5
+}
+
+# Boots a machine that also has the address 198.51.100.1N, on the macvlan lan0.
+macvlan_machine() { # NODE
+  machine "$1"
+  node exec "$1" sh -ec "cd /etc/systemd/network
+    echo MACVLAN=lan0 >>lan.network
+    printf '[NetDev]\nName=lan0\nKind=macvlan\n[MACVLAN]\nMode=bridge\n' >lan0.netdev
+    printf '[Match]\nName=lan0\n[Network]\nAddress=198.51.100.1${1#n}/24\nLinkLocalAddressing=no\n' >lan0.network
+    sysctl -qw net.ipv4.conf.all.arp_ignore=1
+    networkctl reload"
+  retry 30 node exec "$1" sh -c 'ip address show lan0 | grep 198.51.100'
+}
+
+test_macvlan() {
+  local address=198.51.100.100 name
+  states() { node exec "$1" journalctl -u "$UNIT" | grep -oP 'Entering \K(BACKUP|MASTER)' | uniq | xargs; } # NODE
+  ip -n muster-lab address replace 198.51.100.1/24 dev br0
+  for_each macvlan_machine n6 n7
+  node exec n6 systemd-run --quiet --unit neighbours ip monitor neigh
+  write_small stacked n6 "virtualIP: $address" | sed 's/count: 1, nodes: \[/count: 2, nodes: [{ name: n7 }, /' >"$WORK/stacked-input.yaml"
+  with_lab_version "$WORK/stacked-input.yaml" >"$WORK/stacked.yaml"
+  muster cluster apply -f "$WORK/stacked.yaml" --yes >"$WORK/stacked.txt"
+  for name in n6 n7; do save_agent_command $name <"$WORK/stacked.txt"; done
+  agent n6
+  retry 180 node exec n6 test -s /etc/kubernetes/admin.conf
+  agent n7
+  require 400 "n7 has joined, and is a backup" is_backup n7
+  check_consistently 8 "n7 does not take the address" BACKUP states n7
+  check "n6 has learnt only the MAC address of the macvlan of n7" \
+    "$(node exec n6 journalctl -u neighbours | grep -oP '198.51.100.17 dev lan0 lladdr \K\S+' | sort -u)" "$(node exec n7 cat /sys/class/net/lan0/address)"
+  node exec n6 ip link set lan0 down
+  check_eventually 20 "the address leaves a link that is down" n7 holders $address
+  node exec n6 ip link set lan0 up
+  retry 60 is_backup n6
+  check_consistently 8 "n6 does not take it back" "BACKUP MASTER BACKUP" states n6
+  muster cluster delete stacked --yes --force >/dev/null
+  for name in n6 n7; do node down $name; done
 }
 
 section "create the cluster"

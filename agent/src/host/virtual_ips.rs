@@ -54,4 +54,5 @@ pub(crate) struct Link {
     /// The machine's own address in the subnet.
     pub(crate) source: IpAddr,
     pub(crate) mac: String,
+    pub(crate) is_macvlan: bool,
 }

@@ -150,7 +150,7 @@ pub(super) fn router_id(address: IpAddr) -> u32 {
     octets.into_iter().map(u32::from).sum::<u32>() % 255 + 1
 }
 
-fn instance(entry: &Entry, Link { interface, source, .. }: &Link) -> String {
+fn instance(entry: &Entry, Link { interface, source, is_macvlan, .. }: &Link) -> String {
     let (address, priority) = (entry.instance.address, entry.instance.priority);
     let known = entry.instance.peers.iter().chain(&entry.former_peers);
     let mut peers: Vec<&IpAddr> = known.filter(|peer| peer.is_ipv6() == address.is_ipv6() && *peer != source).collect();
@@ -161,12 +161,14 @@ fn instance(entry: &Entry, Link { interface, source, .. }: &Link) -> String {
     let peers = peers.iter().map(|peer| format!("    {peer}")).collect::<Vec<_>>().join("\n");
     // The kernel does not choose a deprecated address as the source of a connection.
     let lifetime = if address.is_ipv6() { " preferred_lft 0" } else { "" };
+    // keepalived would announce `source` with the MAC address of the macvlan's parent, and then miss
+    // the holder's advertisements. It also tracks the link that `dev` names.
+    let binding = if *is_macvlan { String::new() } else { format!("\n  interface {interface}") };
     let (router_id, prefix) = (router_id(address), host_prefix(address));
     format!(
         "vrrp_instance {address} {{
   state BACKUP
-  nopreempt
-  interface {interface}
+  nopreempt{binding}
   virtual_router_id {router_id}
   priority {priority}
   advert_int 1
@@ -176,7 +178,7 @@ fn instance(entry: &Entry, Link { interface, source, .. }: &Link) -> String {
 {peers}
   }}
   virtual_ipaddress {{
-    {prefix}{lifetime}
+    {prefix} dev {interface}{lifetime}
   }}
   track_script {{
     readyz
@@ -206,7 +208,12 @@ mod tests {
                 may_start,
             },
             former_peers: Vec::new(),
-            link: Some(Link { interface: "eth0".to_owned(), source: source.parse().unwrap(), mac: String::new() }),
+            link: Some(Link {
+                interface: "eth0".to_owned(),
+                source: source.parse().unwrap(),
+                mac: String::new(),
+                is_macvlan: false,
+            }),
             is_endpoint: true,
         }
     }
@@ -221,6 +228,6 @@ mod tests {
     fn configuration_omits_an_address_that_may_not_start_and_peers_of_the_other_family() {
         let v6 = mk_entry("2001:db8::100", "2001:db8::11", &["192.0.2.12", "2001:db8::12"], true);
         let text = config(&[mk_entry("192.0.2.100", "192.0.2.11", &["192.0.2.12"], false), v6]);
-        assert!(!text.contains("192.0.2.") && text.contains("2001:db8::100/128 preferred_lft 0"), "{text}");
+        assert!(!text.contains("192.0.2.") && text.contains("2001:db8::100/128 dev eth0 preferred_lft 0"), "{text}");
     }
 }

@@ -19,7 +19,7 @@ const NEIGHBOUR_TIMEOUT: Duration = Duration::from_millis(2500);
 /// The port of the discard service.
 const DISCARD_PORT: u16 = 9;
 
-/// The output of `ip -json address`.
+/// The output of `ip -json -details address`.
 #[derive(Debug)]
 pub(super) struct Interfaces(Vec<Interface>);
 
@@ -28,7 +28,14 @@ pub(super) struct Interfaces(Vec<Interface>);
 struct Interface {
     ifname: String,
     address: String,
+    linkinfo: LinkInfo,
     addr_info: Vec<Address>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct LinkInfo {
+    info_kind: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -62,7 +69,7 @@ impl Interfaces {
     /// Lists the global addresses of the interfaces that are up. This omits the interfaces of Pods,
     /// and `kube-ipvs0` with its address for each Service.
     pub(crate) async fn read(host: &dyn Host) -> Result<Self, String> {
-        list(host, &["address", "show", "up", "scope", "global"]).await.map(Self)
+        list(host, &["-details", "address", "show", "up", "scope", "global"]).await.map(Self)
     }
 
     /// Checks whether an interface has `address`.
@@ -94,7 +101,12 @@ impl Interfaces {
         if !is_plain(&interface.ifname) {
             return Err(format!("the interface name {:?} is not supported", interface.ifname));
         }
-        Ok(Link { interface: interface.ifname.clone(), source: own.addr(), mac: interface.address.to_lowercase() })
+        Ok(Link {
+            interface: interface.ifname.clone(),
+            source: own.addr(),
+            mac: interface.address.to_lowercase(),
+            is_macvlan: interface.linkinfo.info_kind == "macvlan",
+        })
     }
 }
 
