@@ -1,5 +1,5 @@
 #!/bin/bash
-# prepare.sh [--mirror|--compressed] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
+# prepare.sh [--mirror|--compressed|--rpm] VERSION…: builds what the lab needs for these Kubernetes versions into target/lab. Requires root on Debian (x86_64).
 # prepare.sh --tool NAME…: downloads programs that only some tests need.
 #
 #   debian/           Debian with systemd and containerd
@@ -17,6 +17,12 @@
 #   VERSION/mirror/   those, crictl and the Kubernetes binaries, in the layout of github.com and dl.k8s.io
 #
 # --compressed also adds VERSION/compressed/, the storage of a registry whose image layers are compressed with gzip.
+#
+# --rpm also adds what the tests of dnf and zypper need:
+#
+#   rpm/              a signing key, and distribution/, an RPM repository with containerd and runc
+#   plain-MANAGER/    the plain machine image with dnf4, dnf5 or zypper as its package manager
+#   VERSION/rpm/      an RPM repository with the Kubernetes packages
 #
 # The tools are:
 #
@@ -39,6 +45,8 @@ LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 . "$PARTS/conda-forge.sh"
 # shellcheck source=tests/lab/prepare/mirror.sh
 . "$PARTS/mirror.sh"
+# shellcheck source=tests/lab/prepare/rpm.sh
+. "$PARTS/rpm.sh"
 
 HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs iproute2 iptables jq mmdebstrap
   openssl procps python3 python3-yaml skopeo)
@@ -271,10 +279,11 @@ build_plain() {
   : >etc/apt/sources.list
 }
 
-MIRROR='' COMPRESSED='' TOOL=''
+MIRROR='' COMPRESSED='' RPM='' TOOL=''
 case ${1:-} in
 --mirror) MIRROR=yes; shift ;;
 --compressed) MIRROR=yes COMPRESSED=yes; shift ;;
+--rpm) MIRROR=yes RPM=yes HOST_PACKAGES+=(createrepo-c gpg gpg-agent rpm); shift ;;
 --tool) TOOL=yes; shift ;;
 esac
 [ $# -gt 0 ] || usage
@@ -311,4 +320,8 @@ for VERSION in "${@#v}"; do
   stage runtime build_runtime "$(built debian)" "$NEXT_RELEASE" "$(digest mirror.sh)"
   stage "$VERSION/mirror" build_mirror "$(built runtime "$VERSION/bin")" "$(digest crictl)"
   [ -z "$COMPRESSED" ] || stage "$VERSION/compressed" build_compressed "$(built "$VERSION/images")"
+  [ -n "$RPM" ] || continue
+  stage rpm build_rpm "$(built debian)" "$(declare -f rpm_package rpm_publish)"
+  stage "$VERSION/rpm" build_kubernetes_rpms "$(built rpm "$VERSION/apt")" "$(digest crictl)"
+  for MANAGER in dnf4 dnf5 zypper; do stage "plain-$MANAGER" build_rpm_machine "$(built plain rpm)" "$NEXT_RELEASE"; done
 done

@@ -175,7 +175,7 @@ pub(super) async fn image_pin(socket: &Path, name: &str) -> io::Result<ImagePin>
 }
 
 /// Returns this machine's architecture as OCI images name it.
-fn oci_architecture() -> &'static str {
+pub(crate) fn oci_architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",
         "aarch64" => "arm64",

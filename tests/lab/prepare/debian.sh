@@ -11,8 +11,8 @@ host_mirror() {
     awk '$1 == "URIs:" { print $2; exit } $1 == "deb" { for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\//) { print $i; exit } }'
 }
 
-# Downloads packages, verified by Debian's signature, without their dependencies.
-download_from_debian() { # DIRECTORY RELEASE PACKAGE…
+# Runs apt-get in DIRECTORY, with the package lists of one release.
+debian_apt() { # DIRECTORY RELEASE ARGUMENT…
   local apt=$1/apt
   local options=(--quiet -o Dir::Etc::sourcelist="$apt/sources.list" -o Dir::Etc::sourceparts=- -o Dir::Etc::preferencesparts=-
     -o Dir::State::lists="$apt/lists" -o Dir::State::status=/dev/null -o Dir::Cache="$apt/cache" -o APT::Sandbox::User=root
@@ -20,9 +20,12 @@ download_from_debian() { # DIRECTORY RELEASE PACKAGE…
   mkdir -p "$apt"/{lists,cache/archives}/partial
   echo "deb [signed-by=$KEYRING] $(host_mirror) $2 main" >"$apt/sources.list"
   apt-get "${options[@]}" update
-  (cd "$1" && apt-get "${options[@]}" download "${@:3}")
+  (cd "$1" && apt-get "${options[@]}" "${@:3}")
   rm -r "$apt"
 }
+
+# Downloads packages, verified by Debian's signature, without their dependencies.
+download_from_debian() { debian_apt "$1" "$2" download "${@:3}"; } # DIRECTORY RELEASE PACKAGE…
 
 # Unpacks such packages.
 from_debian() { # DIRECTORY RELEASE PACKAGE…

@@ -189,6 +189,10 @@ async fn delete_rules(host: &dyn Host) -> Result<(), String> {
             run(host, "nft", &["delete", "table", family, "kube-proxy"], "").await?;
         }
     }
+    // kube-proxy and the plugins bring their own tools.
+    if !TOOLS.iter().any(|(save, _)| host.has_program(save)) {
+        return Err("this machine has no iptables, so packet filter rules of the cluster may remain".to_owned());
+    }
     Ok(())
 }
 

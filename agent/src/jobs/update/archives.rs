@@ -16,6 +16,7 @@ use super::installed::Installed;
 use crate::clients::api;
 use crate::host::ImageState;
 use crate::host::boot::boot_id;
+use crate::host::sockets::oci_architecture;
 use crate::jobs::kubeadm::image_pulls::other_loader;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
@@ -138,9 +139,12 @@ impl Upgrade<'_> {
     /// Imports the archive at `path` with the runtime's own CLI, because the CRI has no import call.
     /// Returns whether the runtime then has all of its images `names` for this machine's architecture.
     async fn import_and_pin(&self, socket: &str, path: &str, names: &[String]) -> Result<bool, JobResult> {
+        // Without this, containerd 1.7 also requires the layers of an index's compatible platforms, such
+        // as linux/386, which a bundle omits.
+        let platform = format!("--platform=linux/{}", oci_architecture());
         match other_loader(socket) {
             Some(loader) => self.run(loader, &["load", "--input", path]).await?,
-            None => self.ctr(socket, &["images", "import", path]).await?,
+            None => self.ctr(socket, &["images", "import", &platform, path]).await?,
         };
         let (started_at, mut usable) = (Instant::now(), Vec::new());
         for name in names {

@@ -132,6 +132,7 @@ impl Upgrade<'_> {
         Box::pin(self.install_runtime(&change)).await?;
         Box::pin(self.install(&programs)).await?;
         self.hold_packages().await?;
+        Box::pin(self.install_crictl()).await?;
         self.write_kubelet_units()?;
         self.enable_services(runtime).await?;
 

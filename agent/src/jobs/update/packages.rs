@@ -44,6 +44,8 @@ const APT: [&str; 8] = [
 const DNF: [&str; 4] = ["--setopt=exclude=", "--setopt=*.exclude=", "install", "-y"];
 /// The dnf and yum arguments that keep downloads in [`CACHE`].
 const DNF_CACHE: [&str; 2] = ["--setopt=keepcache=1", "--setopt=cachedir=/var/lib/muster-upgrade/packages"];
+/// The argument that makes dnf 4 copy the packages of a `file://` repository, which it does not cache.
+const DNF_COPY: &str = "--setopt=destdir=/var/lib/muster-upgrade/packages/local";
 const ZYPPER: [&str; 5] = ["zypper", "--non-interactive", "--pkg-cache-dir", CACHE, "install"];
 /// The dnf and yum arguments that list packages from fresh metadata.
 const DNF_LIST: [&str; 7] = [
@@ -52,8 +54,9 @@ const DNF_LIST: [&str; 7] = [
     "--setopt=*.metadata_expire=0",
     "-y",
     "-q",
-    "--showduplicates",
     "list",
+    // dnf 5 accepts this only after the command.
+    "--showduplicates",
 ];
 /// A shell script that unpacks the RPM `$1` into the directory `$2`. rpm has no such command, and a
 /// machine may lack either cpio or tar.
@@ -149,6 +152,15 @@ impl Upgrade<'_> {
         for program in programs {
             packages.push(self.package_spec(manager, *program).await?);
         }
+        self.run_install(manager, flags, &packages).await
+    }
+
+    async fn run_install(
+        &self,
+        manager: Manager,
+        flags: &[&str],
+        packages: &[String],
+    ) -> Result<Vec<String>, JobResult> {
         let command = match manager {
             // A new machine may have a newer version, or one whose unpacking was interrupted.
             Manager::Apt if self.is_install() => [&APT[..], &["--allow-downgrades", "--reinstall"]].concat(),
@@ -261,6 +273,9 @@ impl Upgrade<'_> {
                 return Err(failed(Cause::PreflightFailed, message));
             }
         }
+        if matches!(manager, Manager::Dnf(_)) && programs.iter().any(|it| self.find_package(CACHE, it.name).is_none()) {
+            self.run_package_manager(manager, &["--downloadonly", DNF_COPY], programs).await?;
+        }
         for Program { name, staged, .. } in programs {
             let Some(file) = self.find_package(CACHE, name) else {
                 let message = format!("no {name} package was downloaded: it is already installed or version-locked");
@@ -273,6 +288,24 @@ impl Upgrade<'_> {
             };
         }
         Ok(())
+    }
+
+    /// Installs crictl, which Muster's advice uses, and on which newer kubeadm packages do not depend.
+    /// A failure is only reported, because the node works without it.
+    pub(super) async fn install_crictl(&self) -> Result<(), JobResult> {
+        if self.uses_files() || self.host.has_program("crictl") {
+            return Ok(());
+        }
+        self.make_cache()?;
+        match self.run_install(self.manager(KUBEADM).await?, &[], &["cri-tools".to_owned()]).await {
+            Err(JobResult::Failed(failure)) => {
+                self.reporter.line(format!("[install] warning: cri-tools was not installed: {}", failure.message));
+                Ok(())
+            }
+            Err(stopped) => Err(stopped),
+            // rpm does not fsync.
+            Ok(_) => self.host.sync_dirs(&["/usr/bin", "/var/lib"]).map_err(write_failure("/usr/bin")),
+        }
     }
 
     fn make_cache(&self) -> Result<(), JobResult> {

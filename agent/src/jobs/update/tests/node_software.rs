@@ -343,6 +343,7 @@ async fn packages_are_installed_with_their_dependencies_and_held() {
     assert!(version == "1.7" && config.contains("SystemdCgroup = true") && config.contains("\"/opt/cni/bin\""));
     assert_eq!(Vec::from_iter(host.world().held.clone()), ["kubeadm", "kubectl", "kubelet"]);
     assert_eq!(host.world().file("/packages/kubelet"), NEW);
+    assert!(host.exists("/usr/bin/crictl"));
     assert_eq!(host.world().stock().socket, Some(SOCKET));
     let of_distribution = calls(&host, &["satisfy", "containerd runc"]);
     assert!(of_distribution[0].ends_with(" iptables") && !of_distribution.concat().contains("muster.list"));
@@ -350,6 +351,15 @@ async fn packages_are_installed_with_their_dependencies_and_held() {
     host.world().calls.clear();
     execute(&host, InstallSoftware, &target).await.unwrap();
     assert!(calls(&host, &["apt-get", "restart"]).is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn packages_are_installed_from_a_repository_without_cri_tools() {
+    let host = mk_stock_machine();
+    host.world().refusal = Some(("cri-tools", "E: Unable to locate package cri-tools"));
+    let target = Target { version: NEW.to_owned(), software: Some(SoftwareSource::Packages), ..Target::default() };
+    execute(&host, InstallSoftware, &target).await.unwrap();
+    assert_eq!((calls(&host, &["cri-tools"]).len(), host.exists("/usr/bin/crictl")), (1, false));
 }
 
 #[tokio::test(start_paused = true)]

@@ -100,7 +100,7 @@ impl World {
                 let entry = |name| json!({ "annotations": { "io.containerd.image.name": name } });
                 output = json!({ "manifests": Vec::from_iter(self.images_in(archive).iter().map(entry)) }).to_string();
             }
-            ("ctr", [.., "import", archive]) => self.import(archive),
+            ("ctr", [.., "import", _platform, archive]) => self.import(archive),
             ("ctr", [.., "label", name, label]) if label.ends_with('=') => drop(self.stock().pinned.take(*name)),
             ("ctr", [.., "label", name, _]) => self.stock().pinned.extend([(*name).to_owned()]),
             ("ctr", _) => {}
@@ -119,6 +119,7 @@ impl World {
             ("env", [.., "containerd", "runc"]) if !words.contains(&"--download-only") => {
                 self.install_containerd_package();
             }
+            ("env", [.., "cri-tools"]) => self.write("/usr/bin/crictl", "tool"),
             _ => return None,
         }
         Some(Ok(output))
