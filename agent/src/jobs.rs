@@ -11,6 +11,7 @@ pub(crate) mod etcd_backup;
 pub(crate) mod join;
 pub mod kubeadm;
 pub(crate) mod os_install;
+mod os_updates;
 mod preflight;
 pub(crate) mod reboot;
 mod reset;

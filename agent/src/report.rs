@@ -1,6 +1,7 @@
 //! Domain types for the job reports that the agent sends to a server.
 
 use muster_cluster::Cause;
+use muster_cluster::maintenance::patch::PatchResult;
 use serde::{Deserialize, Serialize};
 
 use crate::instruction::Key;
@@ -144,6 +145,9 @@ pub struct Observations {
     /// A one-line, human-readable summary, shown by `muster job list`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
+    /// The result of `prepare-patch` or `patch`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub patch: Option<Box<PatchResult>>,
 }
 
 /// The result of a job.

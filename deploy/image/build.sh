@@ -108,7 +108,7 @@ pack_initramfs() {
   (
     cd "$root"
     find . -regextype posix-extended \
-      -regex '\./(boot/(vmlinuz|initrd).*|etc/repart\.d|usr/lib/modules/[^/]*/kernel/(sound|drivers/(gpu|media|net/wireless)))' -prune -o -print0 |
+      -regex '\./(boot/(vmlinuz|initrd).*|etc/(repart\.d|apt/apt\.conf\.d/20update-lists)|usr/lib/modules/[^/]*/kernel/(sound|drivers/(gpu|media|net/wireless)))' -prune -o -print0 |
       cpio --quiet --null --create --format=newc
   ) | zstd -q -T0 "-$level" -o "$work/initrd.img"
   rm "$root/init"
@@ -139,11 +139,12 @@ pack_disk() {
   root_uuid=$(</proc/sys/kernel/random/uuid) esp_uuid=$(</proc/sys/kernel/random/uuid)
   mkdir -p "$root/boot/efi"
   echo debian >"$root/etc/kernel/entry-token"
-  echo "root=UUID=$root_uuid ro $kernel_args" >"$root/etc/kernel/cmdline"
+  # With panic=, a kernel or an initramfs that fails reboots, and systemd-boot falls back to the previous entry.
+  echo "root=UUID=$root_uuid ro panic=10 $kernel_args" >"$root/etc/kernel/cmdline"
   # The agent replaces these UUIDs in fstab, cmdline and the boot entry, so they must appear nowhere else.
   cat >>"$root/etc/fstab" <<END
 UUID=$root_uuid / ext4 errors=remount-ro,x-systemd.growfs 0 1
-PARTUUID=$esp_uuid /boot/efi vfat umask=0077,nofail 0 2
+PARTUUID=$esp_uuid /boot/efi vfat umask=0077,nofail,x-systemd.device-timeout=10min 0 2
 END
   fill_esp "$work/esp"
   mkfs.vfat -C -F 32 -n ESP "$work/esp.raw" $((ESP_MIB * 1024)) >/dev/null

@@ -8,9 +8,12 @@ use muster_cluster::{
     certificates::RenewalSettings,
     configuration::encryption::Key,
     drift::Addon,
-    enums::SoftwareSource,
+    enums::{OsUpdates, SoftwareSource},
     install::{OsInstall, disk::DiskSelector},
-    maintenance::upgrade::{NamedFile, Target},
+    maintenance::{
+        patch::Patch,
+        upgrade::{NamedFile, Target},
+    },
     release::repository::{PackageRepository, SigningKey},
     restore::{RestoreTarget, SnapshotJob},
     virtual_ip::Requirement,
@@ -118,7 +121,7 @@ macro_rules! values {
 values!(bool => bool, |it| it, Ok);
 values!(u64 => u64, |it| it, Ok);
 values!(String => String, |it| it, Ok);
-values!(Addon, IpAddr, KeyAlgorithm, SoftwareSource => String, |it| it.to_string(), |text| parse(&text));
+values!(Addon, IpAddr, KeyAlgorithm, OsUpdates, SoftwareSource => String, |it| it.to_string(), |text| parse(&text));
 // Protobuf cannot require a field that holds a message.
 values!(DiskSelector => Option<v1::DiskSelector>, |it| Wire::into_wire(Some(it)), required);
 values!(NamedFile => Option<v1::NamedFile>, |it| Wire::into_wire(Some(it)), required);
@@ -148,6 +151,7 @@ messages! {
     NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only, compressed_sha256, compressed_size }
     OsInstall => OsInstall { image, disk, wipe }
     PackageRepository => PackageRepository { url, signing_key }
+    Patch => Patch { operation, updates, canary, packages }
     RenewalSettings => RenewalSettings { key_algorithm, life_ms }
     Requirement => VirtualIpRequirement { address, macs, endpoint }
     RestoreTarget => RestoreTarget { id, snapshot, token, revision }
@@ -156,6 +160,6 @@ messages! {
     Target => UpdateTarget {
         version, files, package_repository, etcd_tag, generation, overwrite_drift, control_plane, first, patches,
         excluded, imported, ignored_checks, software, replace_runtime_config, image_repository, cleared_keys, force,
-        probe, images
+        probe, images, patch
     }
 }

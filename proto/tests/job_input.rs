@@ -14,6 +14,7 @@ use muster_cluster::{
     restore::{RestoreTarget, SnapshotJob},
     virtual_ip::{Instance, Requirement},
 };
+use muster_cluster::{enums::OsUpdates, maintenance::patch::Patch};
 use muster_proto::{
     convert, decode_argument, encode_argument,
     job::v1,
@@ -35,6 +36,7 @@ fn arguments(number: u64) -> Vec<(JobKind, JobArgument)> {
         excluded: vec![Addon::Dns, Addon::Proxy],
         cleared_keys: vec![Key { name: "one".into(), except: vec!["events".into()], ..Key::default() }],
         probe: true,
+        patch: Some(Patch { updates: OsUpdates::Security, packages: vec!["a:all=1".into()], ..Patch::default() }),
         ..Target::default()
     };
     let restore = RestoreTarget { id: number, snapshot: number, token: "7".into(), revision: number };

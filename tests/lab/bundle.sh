@@ -9,6 +9,7 @@
 #   garbage-collection   under disk pressure the kubelet deletes an unused image, but none of the bundle's
 #   power-cut            the worker returns after a power cut
 #   addon                an add-on is refused until a replaced bundle has its image, which the nodes import without a drain
+#   runtime              a replaced bundle updates containerd and runc on one node after another, without a reboot or an upgrade
 #   upgrade              a second bundle upgrades the cluster to 1.34.3, and containerd to its next major version
 #   behind               a worker that has 1.33.4 installed joins at the cluster's version; needs `upgrade`
 #   runtime-config       an unusable containerd configuration stops the installation until the pool allows its replacement
@@ -16,7 +17,7 @@
 set -euo pipefail
 VARIANTS=(ha) PLANE_COUNT=1 TO=1.34.3
 [ "${1:-}" != "${VARIANTS[0]}" ] || { PLANE_COUNT=3; shift; }
-SECTIONS=(create damaged garbage-collection power-cut addon upgrade behind runtime-config packages)
+SECTIONS=(create damaged garbage-collection power-cut addon runtime upgrade behind runtime-config packages)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 ! is_selected behind || is_selected upgrade || { echo "error: the section behind needs the section upgrade" >&2; exit 2; }
@@ -154,6 +155,35 @@ test_addon() {
   check_succeeds "the add-on becomes ready" muster wait cluster/lab --for condition=AddonsReady --timeout 3m
   check "its Pods never lacked the image" "$(count 'Pulling|ErrImage' kubectl get events --field-selector involvedObject.kind=Pod)" 0
   check "no Pod was evicted" "$(kubectl get pods -A -o name | grep -v pod/extra-)" "$pods"
+}
+
+test_runtime() {
+  local name file boot mirror=$WORK/mirror
+  # Prints the end of the running containerd and of runc.
+  # shellcheck disable=SC2016 # for the machine's shell
+  marks() { node exec "$1" sh -c 'tail -qc 9 "/proc/$(pgrep -x containerd)/exe" /usr/local/bin/runc' | xargs; } # NODE
+  cp -rsL "$K8S_LAB/mirror" "$mirror"
+  mkdir "$WORK/containerd"
+  file=$(find "$mirror/containerd" -name "*-$(mirrored_containerd "$KUBERNETES")-*.tar.gz")
+  tar -C "$WORK/containerd" -xf "$file"
+  echo replaced >>"$WORK/containerd/bin/containerd"
+  rm "$file" "$file.sha256sum"
+  tar -C "$WORK/containerd" --use-compress-program 'gzip -1' -cf "$file" bin
+  (cd "${file%/*}" && sha256sum "${file##*/}") >"$file.sha256sum"
+  file=$(find "$mirror/opencontainers" -name runc.amd64)
+  { cat "$file"; echo replaced; } >"$WORK/containerd/runc"
+  mv "$WORK/containerd/runc" "$file"
+  rm "${file%.*}.sha256sum"
+  (cd "${file%/*}" && sha256sum runc.amd64) >"${file%.*}.sha256sum"
+  MIRROR=$mirror create_bundle "${KUBERNETES#v}" "$WORK/runtime.tar" -f "$WORK/cluster.yaml" --image "$SPARE" >/dev/null
+  boot=$(boot_id n4)
+  muster bundle upload "$WORK/runtime.tar" --replace
+  rm -r "$mirror" "$WORK"/{containerd,runtime.tar}
+  require 30 "a patch starts by itself" last_patch '.id // error'
+  check_succeeds "it completes" muster operation wait "$(last_patch .id)" --timeout 10m
+  for name in "${PLANES[@]}" "${WORKERS[@]}"; do check "$name runs the new containerd, and has the new runc" "$(marks "$name")" "replaced replaced"; done
+  check "n4 was drained, and has not rebooted" "$(count 'n4.*draining the node: patch' muster events) $(boot_id n4) $(cordons)" "1 $boot /"
+  check_service_by_name n4
 }
 
 test_upgrade() {

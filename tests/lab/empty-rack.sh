@@ -19,23 +19,9 @@ is_among "$VARIANT" "${VARIANTS[@]}" || usage
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/bundle-helpers.sh
 . "$HERE/bundle-helpers.sh"
-OS_IMAGE=${OS_IMAGE:-$TOP/target/empty-rack} MAC_ADDRESS=52:54:00:00:00:21 VM_ADDRESS=192.0.2.21
-OVMF=/usr/share/OVMF
-# Polling takes CPU time from the emulated machine.
-RETRY_INTERVAL=2
-# With the features of `max`, the guest copies memory with instructions that QEMU emulates slowly.
-CPU=qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq
+# shellcheck source=tests/lab/vm-helpers.sh
+. "$HERE/vm-helpers.sh"
 
-build_image() {
-  mkdir -p "$OS_IMAGE"
-  [ -e "$OS_IMAGE/key" ] || ssh-keygen -q -t ed25519 -N '' -f "$OS_IMAGE/key"
-  if [ ! -e "$OS_IMAGE/disk.raw.zst" ] || [ -n "$(find "$TOP/deploy/image" -newer "$OS_IMAGE/disk.raw.zst")" ]; then
-    # Under emulation, compiling Debian's AppArmor profiles adds most of a minute to each boot.
-    mkdir -p "$WORK/overlay/etc/systemd/system"
-    ln -s /dev/null "$WORK/overlay/etc/systemd/system/apparmor.service"
-    "$TOP/deploy/image/build.sh" --zstd-level 3 --overlay "$WORK/overlay" --ssh-key "$OS_IMAGE/key.pub" "$OS_IMAGE"
-  fi
-}
 # Applies the manual's cluster file with the lab's network plugin, and with this disk selector for the workers.
 apply_with_disk() { # SELECTOR
   with_lab_version "$TOP/examples/clusters/empty-rack.yaml" |
@@ -54,35 +40,21 @@ start_other_dhcp_server() {
 }
 
 create_vm() {
-  cp "$OVMF/OVMF_VARS_4M.fd" "$WORK/firmware"
+  create_firmware_and_link
   truncate -s 12G "$WORK/system.disk"
   [ "$VARIANT" = empty ] || mkfs.ext4 -q -E lazy_itable_init=1,lazy_journal_init=1 "$WORK/system.disk"
   # Large enough for the image, so that only its data protects it.
   mkfs.ext4 -q -d "$TOP/docs" "$WORK/data.disk" 2G
   cp "$WORK/data.disk" "$WORK/data.original"
-  ip -n muster-lab tuntap add vm mode tap
-  ip -n muster-lab link set vm master br0 up
 }
 # The NIC has no option ROM, so the firmware's own PXE client loads iPXE. The data disk is the first that Linux finds.
 power_on() {
-  background qemu-system-x86_64 -machine q35 -accel "${ACCEL:-tcg}" -cpu "$CPU" -m 2048 -nodefaults -display none \
-    -uuid 5ca1ab1e-0000-4000-8000-000000000021 -chardev "file,id=console,path=$WORK/console,append=on" -serial chardev:console \
-    -drive "if=pflash,format=raw,readonly=on,file=$OVMF/OVMF_CODE_4M.fd" -drive "if=pflash,format=raw,file=$WORK/firmware" \
-    -fw_cfg name=opt/org.tianocore/IPv6PXESupport,string=no -device virtio-rng-pci \
-    -netdev tap,id=net,ifname=vm,script=no,downscript=no -device "virtio-net-pci,netdev=net,mac=$MAC_ADDRESS,romfile=,bootindex=1" \
+  start_vm -device "virtio-net-pci,netdev=net,mac=$MAC_ADDRESS,romfile=,bootindex=1" \
     -drive "if=none,id=data,format=raw,file=$WORK/data.disk" -device virtio-blk-pci,drive=data,serial=DATA \
-    -drive "if=none,id=system,format=raw,file=$WORK/system.disk" -device virtio-blk-pci,drive=system,serial=SYSTEM,bootindex=2 \
-    </dev/null >>"$WORK/qemu.log" 2>&1
-  VM=$!
-}
-cut_power() { kill -KILL "$VM"; wait "$VM" 2>/dev/null || true; }
-vm() { # COMMAND…
-  in_lab ssh -n -F /dev/null -i "$OS_IMAGE/key" -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=error \
-    "root@$VM_ADDRESS" "$@"
+    -drive "if=none,id=system,format=raw,file=$WORK/system.disk" -device virtio-blk-pci,drive=system,serial=SYSTEM,bootindex=2
 }
 written_mib() { du -m "$WORK/system.disk" | cut -f1; }
 has_written() { [ "$(written_mib)" -ge "$1" ]; } # MIB
-console_count() { grep -ac -- "$1" "$WORK/console" || true; } # PATTERN
 
 find_pending() { ID=$(muster get nodes --phase PendingApproval -o json | jq -er --arg address "$1" '.items[] | select(.facts.addresses | index($address)) | .id'); }
 approve() { muster node approve "$ID" --role "$1" --name "$2" --fingerprint "$(grep -aom1 'key=sha256:[0-9a-f]*' "$3" | cut -d= -f2)"; } # ROLE NAME LOG

@@ -64,6 +64,7 @@ impl Kubeadm {
             }
             JobKind::RestartKubelet => self.register_again(&job).await,
             JobKind::Reboot => reboot::reboot(self.host.as_ref(), &self.reboot_cache, &job, reporter).await,
+            JobKind::PreparePatch | JobKind::Patch => Box::pin(self.patch(&job, reporter)).await,
             JobKind::InstallSoftware
             | JobKind::CheckUpdate
             | JobKind::ImportImages

@@ -99,6 +99,7 @@ impl<'a> Deadline<'a> {
             JobKind::CheckUpdate
             | JobKind::ImportImages
             | JobKind::PrepareImages
+            | JobKind::PreparePatch
             | JobKind::PrepareUpdate
             | JobKind::PrepareRestore => self.cancel(stop, job).await,
             _ => job.await,

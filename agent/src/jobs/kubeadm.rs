@@ -64,6 +64,8 @@ pub struct Kubeadm {
     pub(crate) prefetching: Arc<tokio::sync::Mutex<()>>,
     /// The cached result of the last check for a reboot required by package updates.
     pub(crate) reboot_cache: Arc<NeedsRestartingCache>,
+    /// The last count of the pending OS updates.
+    pub(crate) updates_cache: Arc<Mutex<caches::PendingUpdates>>,
     /// The state of drift detection, shared by the preflight checks and the update jobs.
     pub(crate) drift: Arc<DriftMonitor>,
     /// Whether the machine refuses the host settings that amount to root access.
@@ -79,6 +81,7 @@ impl Kubeadm {
             checking: Arc::default(),
             prefetching: Arc::default(),
             reboot_cache: Arc::default(),
+            updates_cache: Arc::default(),
             drift: Arc::default(),
             no_privileged_settings: false,
         }

@@ -125,6 +125,9 @@ impl Kubeadm {
             Box::pin(self.add_configuration_to(&mut report)).await;
             report.findings.extend(ca_bundles::finding(host));
             report.findings.extend(Box::pin(reboot::finding(host, &self.reboot_cache)).await);
+            report.findings.extend(reboot::kernel::failed_boot(host));
+            report.runtime_files = change_detection::bundled_runtime_files(host);
+            report.pending_updates = self.pending_updates();
         }
         if report.joined {
             report.findings.extend(Box::pin(self.kubelet_finding()).await);

@@ -1,5 +1,8 @@
 //! The `reboot` job, and detection of reboots required by package updates.
 
+pub(crate) mod kernel;
+pub(crate) mod services;
+
 use std::sync::PoisonError;
 use std::time::Duration;
 
@@ -19,15 +22,20 @@ use crate::jobs::kubeadm::{Scrubber, logs};
 use crate::jobs::{Job, JobReporter, done, failed, virtual_ip};
 use crate::preflight::Finding;
 use crate::report::JobResult;
+use services::Code;
 
 /// Marker files for a required reboot. Debian, Ubuntu and Flatcar create the first, and SUSE the
 /// second.
 const MARKER_FILES: [&str; 2] = ["/run/reboot-required", "/run/reboot-needed"];
 /// The list of packages that requested the reboot, on Debian and Ubuntu.
 const PACKAGES: &str = "/run/reboot-required.pkgs";
-/// The paths of the rpm database. A change to it invalidates the cached result of
-/// `needs-restarting`.
-const RPM: [&str; 3] = ["/var/lib/rpm/rpmdb.sqlite", "/usr/lib/sysimage/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages"];
+/// The paths of the databases of dpkg and rpm. After a change to them, a reboot may be required.
+pub(super) const DATABASES: [&str; 4] = [
+    "/var/lib/dpkg/status",
+    "/var/lib/rpm/rpmdb.sqlite",
+    "/usr/lib/sysimage/rpm/rpmdb.sqlite",
+    "/var/lib/rpm/Packages",
+];
 /// Lock files that dpkg and rpm hold while changing packages.
 const LOCKS: [&str; 4] =
     ["/var/lib/dpkg/lock-frontend", "/var/lib/dpkg/lock", "/var/lib/rpm/.rpm.lock", "/usr/lib/sysimage/rpm/.rpm.lock"];
@@ -106,10 +114,14 @@ async fn wait_ready_after_reboot(
     JobResult::Succeeded(done(format!("its Node is Ready with the boot id {boot_id}")))
 }
 
+pub(super) fn is_package_database_locked(host: &dyn Host) -> bool {
+    LOCKS.iter().any(|lock| host.is_locked(lock))
+}
+
 /// Returns a temporary condition that blocks a reboot, if any.
 async fn reboot_blocker(host: &dyn ClusterHost, undrained: Option<UndrainedReboot>) -> Option<(Cause, String)> {
     // A package can request a reboot while others are still being installed.
-    if LOCKS.iter().any(|lock| host.is_locked(lock)) || ZYPPER.iter().any(|name| host.is_running(name)) {
+    if is_package_database_locked(host) || ZYPPER.iter().any(|name| host.is_running(name)) {
         return Some((Cause::Interrupted, "packages are being installed".to_owned()));
     }
     // If the local etcd member is not running, a reboot cannot affect quorum.
@@ -178,7 +190,9 @@ pub(crate) fn stamp(host: &dyn Host) -> u64 {
     change_hash(&(
         MARKER_FILES.map(|path| host.exists(path)),
         host.exists(STILL_REQUIRED_FILE),
-        RPM.map(|path| host.stamp(path)),
+        DATABASES.map(|path| host.stamp(path)),
+        is_package_database_locked(host),
+        kernel::boot_entries(host),
     ))
 }
 
@@ -199,13 +213,19 @@ pub(crate) async fn finding(host: &dyn Host, cache: &NeedsRestartingCache) -> Op
     })
 }
 
-async fn reason(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<String> {
+/// Returns why installed packages require a reboot, if they do.
+pub(super) async fn reason(host: &dyn Host, cache: &NeedsRestartingCache) -> Option<String> {
+    // A package manager that is still running may yet restart the services.
+    let services = || (!is_package_database_locked(host)).then(|| services::outdated(host, Code::Libraries))?;
     let why = match MARKER_FILES.into_iter().find(|path| host.exists(path)) {
         Some(mark) => {
             let packages = String::from_utf8_lossy(&host.read(PACKAGES).unwrap_or_default()).into_owned();
             [mark].into_iter().chain(packages.lines()).collect::<Vec<_>>().join(", ")
         }
-        None => needs_restarting(host, cache).await?,
+        None => match kernel::pending(host).map(|release| format!("kernel {release}")).or_else(services) {
+            Some(why) => why,
+            None => needs_restarting(host, cache).await?,
+        },
     };
     Some(clip_to(&Scrubber::default().foreign_line(&why), 200))
 }

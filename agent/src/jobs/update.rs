@@ -30,6 +30,7 @@ mod kubelet_restart;
 mod leases;
 mod leave;
 mod packages;
+mod patch;
 mod plan;
 mod probe;
 pub(super) mod renewal;
@@ -113,6 +114,10 @@ fn check_target(target: &Target) -> Result<(), String> {
     {
         return Err("expected a version such as v1.34.3".to_owned());
     }
+    check_files(target)
+}
+
+fn check_files(target: &Target) -> Result<(), String> {
     let invalid = target.files.iter().find(|file| {
         let is_location =
             file.url == FROM_SERVERS || ["http://", "https://", "/"].iter().any(|start| file.url.starts_with(start));

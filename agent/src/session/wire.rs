@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use muster_cluster::maintenance::patch::PatchResult;
 use muster_proto::enrolment::v1 as enrolment;
 use muster_proto::join::v1 as join;
 use muster_trust::TokenProof;
@@ -158,6 +159,10 @@ pub fn report(report: Report) -> join::Report {
             message.etcd_members = seen.members.map(|listed| members(*listed));
             message.node = seen.node.map(|observed| node(*observed));
             message.summary = seen.summary;
+            message.patch = seen.patch.map(|result| {
+                let PatchResult { packages, has_downloads, needs_reboot, kernel } = *result;
+                join::PatchResult { packages, has_downloads, needs_reboot, kernel }
+            });
         }
         Outcome::Failed(why) => {
             message.set_outcome(join::Outcome::Failed);

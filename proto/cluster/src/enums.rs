@@ -150,6 +150,18 @@ words! {
         WhenRequired = "when-required",
     }
 
+    /// The updates of the operating system's packages that are installed.
+    #[derive(Default)]
+    OsUpdates {
+        /// No package is updated.
+        #[default]
+        None = "none",
+        /// The packages that have a security update are updated.
+        Security = "security",
+        /// All packages are updated, except those of Kubernetes and those that are held.
+        All = "all",
+    }
+
     /// The source of a Node's `providerID`, which is immutable once set.
     ProviderId {
         /// Muster sets the Node's `providerID` to `muster://` followed by the node ID.

@@ -142,10 +142,15 @@ fields! {
         sandbox_image: String = ("", As("image")),
         /// The SHA-256 of each image archive that the agent has imported.
         image_archives: Vec<String> = ("", No),
+        /// The SHA-256 of the files of containerd and runc that the agent has installed from a bundle.
+        runtime_files: Vec<String> = ("", No),
         /// The `PRETTY_NAME` of os-release(5), such as `Debian GNU/Linux 13 (trixie)`.
         os: String = ("OS", No),
         /// The release of the running kernel.
         kernel: String = ("Kernel", No),
+        /// The number of packages that have an update (`all`) and a security update (`security`),
+        /// according to a joined node's package lists. Empty if it is unknown.
+        pending_updates: BTreeMap<String, u32> = ("Pending updates", No),
         /// The negotiated speed of each network port that has a link, in Mbit/s, by interface name.
         link_speeds: BTreeMap<String, u32> = ("Links (Mbit/s)", No),
         /// The machine's clock, in milliseconds since the Unix epoch. The server stores only the

@@ -101,6 +101,10 @@ pub enum JobKind {
     PrepareHost,
     /// Applies changed host settings to a node, and rolls them back if that fails. Containers keep running.
     UpdateHost,
+    /// Downloads OS updates and a replaced bundle's runtime, without installing them.
+    PreparePatch,
+    /// Installs what `PreparePatch` has downloaded, and reports whether a reboot must follow.
+    Patch,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -233,12 +237,13 @@ impl JobKind {
             Self::PrepareImages
             | Self::PrepareUpdate
             | Self::ImportImages
+            | Self::PreparePatch
             | Self::InstallSoftware
             | Self::InstallOs => (JobScope::Cluster, 60),
             // A user waits for the plan that needs the result.
             Self::CheckUpdate | Self::CheckVirtualIp => (JobScope::Cluster, 1),
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
-            Self::UpgradeEtcd | Self::UpdateControlPlane => (JobScope::Cluster, 45),
+            Self::UpgradeEtcd | Self::UpdateControlPlane | Self::Patch => (JobScope::Cluster, 45),
             Self::UpdateKubelet | Self::UpdateKubeconfigs | Self::Reboot => (JobScope::Cluster, 15),
             Self::RepairControlPlane => (JobScope::Cluster, 15),
             // A package may build a kernel module.
@@ -285,6 +290,7 @@ impl JobKind {
             | Self::UpdateKubelet
             | Self::RestartKubelet
             | Self::UpdateHost
+            | Self::Patch
             | Self::Reboot => Some(LockKind::ControlPlane),
             _ => None,
         }

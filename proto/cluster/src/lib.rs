@@ -225,6 +225,9 @@ pub struct Pool {
     /// The automatic reboot policy for the pool's machines.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reboot: enums::Reboot,
+    /// The OS updates that Muster installs on the pool's machines during maintenance windows.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub os_updates: enums::OsUpdates,
     /// The default options for drains of the pool's nodes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub drain: maintenance::drain::DrainOptions,
@@ -427,6 +430,7 @@ impl Pool {
             max_unavailable: Value::Null,
             max_failed: 0,
             reboot: enums::Reboot::default(),
+            os_updates: enums::OsUpdates::default(),
             drain: maintenance::drain::DrainOptions::default(),
             health_gate: maintenance::gates::HealthGate::default(),
             kubelet: Value::Null,

@@ -6,6 +6,7 @@
 pub mod drain;
 pub mod gates;
 pub mod label_selector;
+pub mod patch;
 pub mod seconds;
 pub mod upgrade;
 

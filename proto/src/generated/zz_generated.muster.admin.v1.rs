@@ -3711,6 +3711,10 @@ pub mod maintain_nodes_request {
         Retry = 5,
         /// Restart the kubelets, without a drain.
         RestartKubelet = 6,
+        /// Install all OS updates, and reboot the nodes that need it.
+        Patch = 7,
+        /// Like Patch, but only for the packages that have a security update.
+        PatchSecurity = 8,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -3726,6 +3730,8 @@ pub mod maintain_nodes_request {
                 Self::Skip => "Skip",
                 Self::Retry => "Retry",
                 Self::RestartKubelet => "RestartKubelet",
+                Self::Patch => "Patch",
+                Self::PatchSecurity => "PatchSecurity",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -3738,6 +3744,8 @@ pub mod maintain_nodes_request {
                 "Skip" => Some(Self::Skip),
                 "Retry" => Some(Self::Retry),
                 "RestartKubelet" => Some(Self::RestartKubelet),
+                "Patch" => Some(Self::Patch),
+                "PatchSecurity" => Some(Self::PatchSecurity),
                 _ => None,
             }
         }
@@ -3745,7 +3753,7 @@ pub mod maintain_nodes_request {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeMaintenance {
-    /// One of update, reboot, drain or remove.
+    /// One of update, patch, reboot, drain or remove.
     #[prost(string, tag = "1")]
     pub purpose: ::prost::alloc::string::String,
     #[prost(enumeration = "node_maintenance::Step", tag = "2")]

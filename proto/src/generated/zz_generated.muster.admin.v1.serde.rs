@@ -14521,6 +14521,8 @@ impl serde::Serialize for maintain_nodes_request::Action {
             Self::Skip => "Skip",
             Self::Retry => "Retry",
             Self::RestartKubelet => "RestartKubelet",
+            Self::Patch => "Patch",
+            Self::PatchSecurity => "PatchSecurity",
         };
         serializer.serialize_str(variant)
     }
@@ -14539,6 +14541,8 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
             "Skip",
             "Retry",
             "RestartKubelet",
+            "Patch",
+            "PatchSecurity",
         ];
 
         struct GeneratedVisitor;
@@ -14586,6 +14590,8 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
                     "Skip" => Ok(maintain_nodes_request::Action::Skip),
                     "Retry" => Ok(maintain_nodes_request::Action::Retry),
                     "RestartKubelet" => Ok(maintain_nodes_request::Action::RestartKubelet),
+                    "Patch" => Ok(maintain_nodes_request::Action::Patch),
+                    "PatchSecurity" => Ok(maintain_nodes_request::Action::PatchSecurity),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }

@@ -391,6 +391,10 @@ pub struct Pool {
     /// The host settings that the pool's machines have in addition to the cluster's.
     #[prost(message, optional, tag = "22")]
     pub host: ::core::option::Option<HostSettings>,
+    /// The OS updates that Muster installs on the pool's machines during maintenance windows.
+    /// One of: none, security, all.
+    #[prost(string, tag = "23")]
+    pub os_updates: ::prost::alloc::string::String,
 }
 /// The settings of one container registry.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -2409,6 +2409,9 @@ impl serde::Serialize for Pool {
         if self.host.is_some() {
             len += 1;
         }
+        if !self.os_updates.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Pool", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -2476,6 +2479,9 @@ impl serde::Serialize for Pool {
         if let Some(v) = self.host.as_ref() {
             struct_ser.serialize_field("host", v)?;
         }
+        if !self.os_updates.is_empty() {
+            struct_ser.serialize_field("osUpdates", &self.os_updates)?;
+        }
         struct_ser.end()
     }
 }
@@ -2514,6 +2520,8 @@ impl<'de> serde::Deserialize<'de> for Pool {
             "max_failed",
             "maxFailed",
             "host",
+            "os_updates",
+            "osUpdates",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2540,6 +2548,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             Install,
             MaxFailed,
             Host,
+            OsUpdates,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2583,6 +2592,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             "install" => Ok(GeneratedField::Install),
                             "maxFailed" | "max_failed" => Ok(GeneratedField::MaxFailed),
                             "host" => Ok(GeneratedField::Host),
+                            "osUpdates" | "os_updates" => Ok(GeneratedField::OsUpdates),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2624,6 +2634,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                 let mut install__ = None;
                 let mut max_failed__ = None;
                 let mut host__ = None;
+                let mut os_updates__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -2764,6 +2775,12 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             }
                             host__ = map_.next_value()?;
                         }
+                        GeneratedField::OsUpdates => {
+                            if os_updates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("osUpdates"));
+                            }
+                            os_updates__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Pool {
@@ -2789,6 +2806,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                     install: install__,
                     max_failed: max_failed__.unwrap_or_default(),
                     host: host__,
+                    os_updates: os_updates__.unwrap_or_default(),
                 })
             }
         }

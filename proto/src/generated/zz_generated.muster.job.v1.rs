@@ -85,6 +85,23 @@ pub struct PackageRepository {
     #[prost(string, tag = "2")]
     pub url: ::prost::alloc::string::String,
 }
+/// The OS updates of one machine. It is a part of the argument of `prepare-patch` and `patch`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Patch {
+    /// Whether the machine resolves the versions, instead of downloading `packages`.
+    #[prost(bool, tag = "1")]
+    pub canary: bool,
+    /// The number of the operation. `patch` installs what `prepare-patch` has downloaded for it.
+    #[prost(uint64, tag = "2")]
+    pub operation: u64,
+    /// The versions that the canary has resolved, each as `NAME:ARCHITECTURE=VERSION`.
+    #[prost(string, repeated, tag = "3")]
+    pub packages: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The updates to install.
+    /// One of: none, security, all.
+    #[prost(string, tag = "4")]
+    pub updates: ::prost::alloc::string::String,
+}
 /// The key algorithm and validity period to use when renewing certificates. If a field is unset,
 /// the machine keeps its current value. It is the argument of `renew-certificates`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -296,6 +313,9 @@ pub struct UpdateTarget {
     /// machine has them or reaches their registries.
     #[prost(string, repeated, tag = "19")]
     pub images: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The OS updates of `prepare-patch` and `patch`. For these jobs, `files` has only the runtime.
+    #[prost(message, optional, tag = "20")]
+    pub patch: ::core::option::Option<Patch>,
 }
 /// The desired VRRP configuration of one virtual IP on one control plane node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -739,6 +739,152 @@ impl<'de> serde::Deserialize<'de> for PackageRepository {
         deserializer.deserialize_struct("muster.job.v1.PackageRepository", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for Patch {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.job.v1.Patch", len)?;
+        if true {
+            struct_ser.serialize_field("canary", &self.canary)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("operation", ToString::to_string(&self.operation).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("packages", &self.packages)?;
+        }
+        if true {
+            struct_ser.serialize_field("updates", &self.updates)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Patch {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "canary",
+            "operation",
+            "packages",
+            "updates",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Canary,
+            Operation,
+            Packages,
+            Updates,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "canary" => Ok(GeneratedField::Canary),
+                            "operation" => Ok(GeneratedField::Operation),
+                            "packages" => Ok(GeneratedField::Packages),
+                            "updates" => Ok(GeneratedField::Updates),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Patch;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.job.v1.Patch")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Patch, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut canary__ = None;
+                let mut operation__ = None;
+                let mut packages__ = None;
+                let mut updates__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Canary => {
+                            if canary__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("canary"));
+                            }
+                            canary__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Operation => {
+                            if operation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operation"));
+                            }
+                            operation__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Packages => {
+                            if packages__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("packages"));
+                            }
+                            packages__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Updates => {
+                            if updates__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("updates"));
+                            }
+                            updates__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Patch {
+                    canary: canary__.unwrap_or_default(),
+                    operation: operation__.unwrap_or_default(),
+                    packages: packages__.unwrap_or_default(),
+                    updates: updates__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.job.v1.Patch", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for RenewalSettings {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1807,6 +1953,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.UpdateTarget", len)?;
         if true {
             struct_ser.serialize_field("control_plane", &self.control_plane)?;
@@ -1867,6 +2016,9 @@ impl serde::Serialize for UpdateTarget {
         if true {
             struct_ser.serialize_field("images", &self.images)?;
         }
+        if let Some(v) = self.patch.as_ref() {
+            struct_ser.serialize_field("patch", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -1896,6 +2048,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             "force",
             "probe",
             "images",
+            "patch",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1919,6 +2072,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
             Force,
             Probe,
             Images,
+            Patch,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1959,6 +2113,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             "force" => Ok(GeneratedField::Force),
                             "probe" => Ok(GeneratedField::Probe),
                             "images" => Ok(GeneratedField::Images),
+                            "patch" => Ok(GeneratedField::Patch),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1997,6 +2152,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                 let mut force__ = None;
                 let mut probe__ = None;
                 let mut images__ = None;
+                let mut patch__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::ControlPlane => {
@@ -2115,6 +2271,12 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                             }
                             images__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Patch => {
+                            if patch__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("patch"));
+                            }
+                            patch__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(UpdateTarget {
@@ -2137,6 +2299,7 @@ impl<'de> serde::Deserialize<'de> for UpdateTarget {
                     force: force__.unwrap_or_default(),
                     probe: probe__.unwrap_or_default(),
                     images: images__.unwrap_or_default(),
+                    patch: patch__,
                 })
             }
         }

@@ -337,6 +337,24 @@ pub struct Report {
     /// For SUCCEEDED, an optional one-line summary of the result.
     #[prost(string, tag = "11")]
     pub summary: ::prost::alloc::string::String,
+    /// The result of prepare-patch and patch.
+    #[prost(message, optional, tag = "12")]
+    pub patch: ::core::option::Option<PatchResult>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PatchResult {
+    /// The versions that a canary has resolved, each as NAME:ARCHITECTURE=VERSION.
+    #[prost(string, repeated, tag = "1")]
+    pub packages: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether prepare-patch has downloaded anything that the machine must install.
+    #[prost(bool, tag = "2")]
+    pub has_downloads: bool,
+    /// Whether the machine runs software that has been replaced.
+    #[prost(bool, tag = "3")]
+    pub needs_reboot: bool,
+    /// The release of the kernel that must run after that reboot. Empty if it is unknown.
+    #[prost(string, tag = "4")]
+    pub kernel: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Failure {

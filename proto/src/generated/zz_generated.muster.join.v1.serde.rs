@@ -2269,6 +2269,150 @@ impl<'de> serde::Deserialize<'de> for Outcome {
         deserializer.deserialize_any(GeneratedVisitor)
     }
 }
+impl serde::Serialize for PatchResult {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.join.v1.PatchResult", len)?;
+        if true {
+            struct_ser.serialize_field("packages", &self.packages)?;
+        }
+        if true {
+            struct_ser.serialize_field("hasDownloads", &self.has_downloads)?;
+        }
+        if true {
+            struct_ser.serialize_field("needsReboot", &self.needs_reboot)?;
+        }
+        if true {
+            struct_ser.serialize_field("kernel", &self.kernel)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for PatchResult {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "packages",
+            "has_downloads",
+            "hasDownloads",
+            "needs_reboot",
+            "needsReboot",
+            "kernel",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Packages,
+            HasDownloads,
+            NeedsReboot,
+            Kernel,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "packages" => Ok(GeneratedField::Packages),
+                            "hasDownloads" | "has_downloads" => Ok(GeneratedField::HasDownloads),
+                            "needsReboot" | "needs_reboot" => Ok(GeneratedField::NeedsReboot),
+                            "kernel" => Ok(GeneratedField::Kernel),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = PatchResult;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.join.v1.PatchResult")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PatchResult, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut packages__ = None;
+                let mut has_downloads__ = None;
+                let mut needs_reboot__ = None;
+                let mut kernel__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Packages => {
+                            if packages__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("packages"));
+                            }
+                            packages__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::HasDownloads => {
+                            if has_downloads__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasDownloads"));
+                            }
+                            has_downloads__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NeedsReboot => {
+                            if needs_reboot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("needsReboot"));
+                            }
+                            needs_reboot__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Kernel => {
+                            if kernel__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("kernel"));
+                            }
+                            kernel__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(PatchResult {
+                    packages: packages__.unwrap_or_default(),
+                    has_downloads: has_downloads__.unwrap_or_default(),
+                    needs_reboot: needs_reboot__.unwrap_or_default(),
+                    kernel: kernel__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.join.v1.PatchResult", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Probe {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -2700,6 +2844,9 @@ impl serde::Serialize for Report {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Report", len)?;
         if true {
             #[allow(clippy::needless_borrow)]
@@ -2737,6 +2884,9 @@ impl serde::Serialize for Report {
         if true {
             struct_ser.serialize_field("summary", &self.summary)?;
         }
+        if let Some(v) = self.patch.as_ref() {
+            struct_ser.serialize_field("patch", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -2759,6 +2909,7 @@ impl<'de> serde::Deserialize<'de> for Report {
             "etcdMembers",
             "node",
             "summary",
+            "patch",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2773,6 +2924,7 @@ impl<'de> serde::Deserialize<'de> for Report {
             EtcdMembers,
             Node,
             Summary,
+            Patch,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2804,6 +2956,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                             "etcdMembers" | "etcd_members" => Ok(GeneratedField::EtcdMembers),
                             "node" => Ok(GeneratedField::Node),
                             "summary" => Ok(GeneratedField::Summary),
+                            "patch" => Ok(GeneratedField::Patch),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2833,6 +2986,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                 let mut etcd_members__ = None;
                 let mut node__ = None;
                 let mut summary__ = None;
+                let mut patch__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sequence => {
@@ -2901,6 +3055,12 @@ impl<'de> serde::Deserialize<'de> for Report {
                             }
                             summary__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Patch => {
+                            if patch__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("patch"));
+                            }
+                            patch__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Report {
@@ -2914,6 +3074,7 @@ impl<'de> serde::Deserialize<'de> for Report {
                     etcd_members: etcd_members__,
                     node: node__,
                     summary: summary__.unwrap_or_default(),
+                    patch: patch__,
                 })
             }
         }

@@ -89,6 +89,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let argument = |job: &Job| match (cluster, restore) {
         (Some(cluster), _) if makes_certificates(job.kind) => JobArgument::Renewal(renewal_settings(cluster)),
         (_, Some(restore)) if job.kind == JobKind::Restore => JobArgument::Restore(restore.target.clone()),
+        _ if job.kind == JobKind::PreparePatch => state.patch_download_argument(node, job),
         _ => job.argument().clone(),
     };
     let to_instruction_job = |job: &Job| InstructionJob {

@@ -10,6 +10,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, State,
+    maintenance::patch::PatchStage,
     operation::Kind,
     record::{Cluster, Node, Operation, Outcome},
 };
@@ -70,6 +71,7 @@ impl<'a> Renderer<'a> {
         match operation.kind {
             Kind::Upgrade | Kind::ConfigurationChange => self.rollout(wire, cluster),
             Kind::Drain | Kind::Reboot | Kind::Uncordon | Kind::Removal => self.cycles(wire, cluster, operation),
+            Kind::Patch => self.patch(wire, cluster, operation),
             Kind::CertificateRenewal => self.renewal(wire, cluster, operation),
             Kind::Restore => self.restore(wire, cluster),
             // Other kinds describe their nodes in the state crate.
@@ -114,6 +116,22 @@ impl<'a> Renderer<'a> {
         let is_removed = operation.kind == Kind::Removal;
         wire.stage = if is_removed { node.removal_stage } else { node.step().as_str_name().to_lowercase() };
         wire.waits = all.waits;
+    }
+
+    fn patch(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+        let ClusterMaintenance { waits, stopped, next, .. } = self.maintenance(cluster);
+        let stages = operation.patch.iter().flat_map(|patch| &patch.nodes).filter(|(id, _)| operation.is_pending(id));
+        let is_downloading = stages.map(|(_, (_, stage))| *stage).all(|stage| stage == PatchStage::Download);
+        (if is_downloading { "download" } else { "install" }).clone_into(&mut wire.stage);
+        // The failure of any node holds back the nodes that are not urgent.
+        let is_stopped = |node: &Node| {
+            node.maintenance.failure.is_some() || operation.targets.get(&node.id).is_some_and(|it| !it.is_urgent)
+        };
+        if !is_downloading && self.state.pending_nodes(operation).any(is_stopped) {
+            (wire.stopped, wire.next) = (stopped, next);
+        }
+        wire.waits = waits;
+        self.statuses(wire, operation);
     }
 
     fn renewal(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 
 use metrics::{Label, gauge};
+use muster_cluster::enums::OsUpdates;
 use muster_state::record::Node;
 
-use super::metrics::{NODE_GPUS, NODE_LINKS, NODE_VERSIONS, gauge_value};
+use super::metrics::{NODE_GPUS, NODE_LINKS, NODE_PENDING_UPDATES, NODE_VERSIONS, gauge_value};
 
 /// The number of series after which a cluster's new values count as `other`. It allows for years of
 /// weekly kernel updates without a restart of the server.
@@ -23,6 +24,7 @@ enum Fact {
     Version(&'static str),
     Gpu,
     Link,
+    PendingUpdates,
 }
 
 /// The numbers of one cluster, by fact and value.
@@ -40,6 +42,9 @@ impl FactCounts {
             counts.add(Fact::Version("runtime"), &report.container_runtime, 1);
             node.facts.gpus.iter().for_each(|(model, count)| counts.add(Fact::Gpu, model, *count));
             report.link_speeds.values().for_each(|speed| counts.add(Fact::Link, &speed.to_string(), 1));
+            for kind in [OsUpdates::All, OsUpdates::Security].map(OsUpdates::word) {
+                report.pending_updates.get(kind).into_iter().for_each(|it| counts.add(Fact::PendingUpdates, kind, *it));
+            }
         }
         counts
     }
@@ -77,6 +82,7 @@ impl FactSampler {
                     }
                     Fact::Gpu => (NODE_GPUS, "model"),
                     Fact::Link => (NODE_LINKS, "speed"),
+                    Fact::PendingUpdates => (NODE_PENDING_UPDATES, "updates"),
                 };
                 labels.push(Label::new(key, value.clone()));
                 gauge!(name, labels).set(gauge_value(*count));

@@ -77,6 +77,8 @@ pub const NODE_VERSIONS: &str = "muster_node_versions";
 pub const NODE_GPUS: &str = "muster_node_gpus";
 /// Number of a cluster's network links by speed in Mbit/s.
 pub const NODE_LINKS: &str = "muster_node_links";
+/// Number of pending package updates on a cluster's machines, `all` and `security`.
+pub const NODE_PENDING_UPDATES: &str = "muster_node_pending_updates";
 /// Number of clusters with a Kubernetes upgrade in progress.
 pub const CLUSTER_UPGRADES: &str = "muster_cluster_upgrades";
 /// Number of machines cordoned by Muster.
@@ -203,6 +205,7 @@ pub fn describe() {
         (NODE_VERSIONS, Unit::Count, "Machines of a cluster by version of the OS, kernel, kubelet and runtime."),
         (NODE_GPUS, Unit::Count, "GPUs of a cluster by model."),
         (NODE_LINKS, Unit::Count, "Network links of a cluster by speed in Mbit/s."),
+        (NODE_PENDING_UPDATES, Unit::Count, "Pending package updates on the machines of a cluster: all, and security."),
         (CLUSTER_CONDITION, Unit::Count, "1 for the current status of a condition of a cluster, otherwise 0."),
         (SNAPSHOTS_UNDER_REPLICATED, Unit::Count, "Clusters whose latest etcd snapshot is on too few servers."),
         (BACKUP_LAST, Unit::Seconds, "Start of the last verified scheduled backup, or 0."),

@@ -100,7 +100,7 @@ impl Disruption {
     pub const fn of(kind: JobKind) -> Option<Self> {
         use JobKind as K;
         match kind {
-            K::UpdateKubelet | K::UpdateKubeconfigs | K::RestartKubelet => Some(Self::RestartKubelet),
+            K::UpdateKubelet | K::UpdateKubeconfigs | K::RestartKubelet | K::Patch => Some(Self::RestartKubelet),
             K::RenewCertificates | K::ReconcileControlPlane | K::RepairControlPlane => Some(Self::RestartControlPlane),
             K::UpgradeEtcd | K::UpdateControlPlane => Some(Self::RestartControlPlane),
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
@@ -113,6 +113,7 @@ impl Disruption {
             // The kubelet that it restarts does not work.
             K::ReissueKubeletCertificate => None,
             K::PrepareRestore | K::DiscardRestore | K::InstallSoftware | K::ImportImages | K::PrepareHost => None,
+            K::PreparePatch => None,
             K::Init | K::JoinPrepare | K::JoinEtcd | K::JoinFinish | K::JoinWhole | K::JoinWorker => None,
             K::WaitReady | K::Reset | K::Adopt | K::Restore => None,
         }

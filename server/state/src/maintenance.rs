@@ -19,6 +19,7 @@ pub(crate) mod messages;
 mod observe;
 pub(crate) mod operation;
 pub mod passes;
+pub mod patch;
 mod planner;
 pub mod probe;
 pub mod record;
@@ -236,7 +237,7 @@ impl State {
             own.cycle.is_some() || own.request.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
         let record = &cluster.maintenance;
-        let has_task = self.open_operations(&cluster.id).any(|operation| operation.kind.job().is_some())
+        let has_task = self.open_operations(&cluster.id).any(|it| it.kind.job().is_some() || it.patch.is_some())
             || self.has_task(cluster, now_ms);
         if record.running().is_none()
             && record.cordon_check.is_none()

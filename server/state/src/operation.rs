@@ -48,6 +48,8 @@ pub enum Kind {
     Install,
     /// The restart of kubelets, without a drain.
     KubeletRestart,
+    /// The installation of OS updates, or of a replaced bundle's runtime.
+    Patch,
 }
 
 impl Kind {
@@ -63,6 +65,7 @@ impl Kind {
             Self::Restore => &restore::operation::Restore,
             Self::Install => &install::operation::Install,
             Self::KubeletRestart => &kubelet_restart::WORK,
+            Self::Patch => &maintenance::patch::PatchWork,
         }
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod keys;
 mod kubelet_restarts;
 mod moves;
 mod operations;
+mod patches;
 mod probe;
 mod reboots;
 mod recovery;

@@ -12,8 +12,8 @@ const LAYERS: [&str; 7] = [
     // Plain types, the machine's identity and its settings.
     "url preflight instruction report identity device_key facts settings",
     "clients",
-    "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::configuration \
-     jobs::preflight jobs::reset jobs::join jobs::update jobs::certificate_renewal jobs::etcd_backup jobs::restore \
+    "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::os_updates \
+     jobs::configuration jobs::preflight jobs::reset jobs::join jobs::update jobs::certificate_renewal jobs::etcd_backup jobs::restore \
      jobs::os_install",
     "executor",
     "session",

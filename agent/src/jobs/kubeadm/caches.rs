@@ -1,5 +1,6 @@
 //! What the agent remembers between preflight runs.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -56,3 +57,12 @@ impl DriftMonitor {
 /// database.
 #[derive(Default)]
 pub(crate) struct NeedsRestartingCache(pub(crate) Mutex<Option<(u64, Option<String>)>>);
+
+/// The last count of the pending OS updates.
+#[derive(Default)]
+pub(crate) struct PendingUpdates {
+    /// The fingerprint of the package lists and the package database that were counted.
+    pub(crate) stamp: Option<u64>,
+    pub(crate) counts: BTreeMap<String, u32>,
+    pub(crate) is_counting: bool,
+}

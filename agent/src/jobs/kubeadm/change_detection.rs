@@ -1,6 +1,7 @@
 //! Reads a node's version and the time of its last upgrade from kubeadm's files, without spawning
 //! processes.
 
+use muster_cluster::artifact::{CONTAINERD, RUNC};
 use serde_json::Value;
 
 use super::Kubeadm;
@@ -27,6 +28,14 @@ pub(crate) fn imported_archives(host: &dyn Host) -> Vec<String> {
     let record: serde_json::Value =
         serde_json::from_str(&content::read_text(host, SOFTWARE_RECORD)).unwrap_or_default();
     record["archives"].as_object().into_iter().flat_map(|all| all.keys().cloned()).collect()
+}
+
+/// Returns the SHA-256 of the files of containerd and runc that the agent has installed from a bundle.
+pub(crate) fn bundled_runtime_files(host: &dyn Host) -> Vec<String> {
+    let record: serde_json::Value =
+        serde_json::from_str(&content::read_text(host, SOFTWARE_RECORD)).unwrap_or_default();
+    let files = [CONTAINERD, RUNC].map(|name| &record["binaries"][name]);
+    files.iter().filter(|it| it["bundled"] == true).filter_map(|it| it["source"].as_str().map(str::to_owned)).collect()
 }
 
 /// Returns the flags in an environment file or a systemd unit, such as `--v`, each with its value.

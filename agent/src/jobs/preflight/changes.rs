@@ -14,7 +14,7 @@ const MONITORED_DIRS: [&str; 4] =
 
 impl Kubeadm {
     /// Returns a fingerprint that changes when a monitored binary, kubeadm file or managed file is
-    /// modified, or when a package update may require a reboot.
+    /// modified, or when the installed or available packages change.
     pub fn stamp(&self) -> u64 {
         let host = self.host.as_ref();
         let in_directory =
@@ -24,6 +24,7 @@ impl Kubeadm {
         paths.sort_unstable();
         let files: Vec<u64> = paths.iter().map(|path| host.stamp(path)).collect();
         let programs = PROGRAMS.map(|program| host.program_stamp(program));
-        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, reboot::stamp(host), self.configuration_stamp()))
+        let packages = (reboot::stamp(host), self.pending_updates_stamp());
+        change_hash(&(programs, host.stamp(KUBELET_CONFIG), files, packages, self.configuration_stamp()))
     }
 }

@@ -40,6 +40,9 @@ pub(super) struct Installed {
 pub(super) struct Binaries {
     /// The SHA-256 of the downloaded file.
     pub(super) source: String,
+    /// Whether the file was a bundle's, as opposed to one that a user provided.
+    #[serde(default)]
+    pub(super) bundled: bool,
     /// The SHA-256 of each binary, by its path.
     pub(super) digests: BTreeMap<String, String>,
 }

@@ -180,6 +180,28 @@ impl Upgrade<'_> {
         Ok(change)
     }
 
+    /// Stages the target's files that replace those of an earlier bundle. Returns `None` if there are none.
+    pub(super) async fn stage_replaced_runtime(&self) -> Result<Option<RuntimeChange>, JobResult> {
+        let installed = Installed::load(self.host).binaries;
+        let is_replaced =
+            |file: &&NamedFile| installed.get(&file.name).is_some_and(|it| it.bundled && it.source != file.sha256);
+        let replaced = |component: &Component| self.files().filter(is_replaced).find(|it| it.provides(component.file));
+        let files: Vec<_> = COMPONENTS.iter().filter_map(|component| Some((component, replaced(component)?))).collect();
+        if files.is_empty() {
+            return Ok(None);
+        } else if self.runtime().await != Runtime::Managed(SoftwareSource::Bundle) {
+            let message = "the containerd in use is no longer the bundle's: remove it, or the pool's install.software";
+            return Err(failed(Cause::PreflightFailed, message));
+        }
+        self.check_kill_mode().await?;
+        self.host.make_private_dir(STAGE).map_err(write_failure(STAGE))?;
+        let mut change = RuntimeChange::default();
+        for (component, file) in files {
+            Box::pin(self.stage_component(component, file, &mut change)).await?;
+        }
+        Ok(Some(change))
+    }
+
     /// Checks whether the binaries of `file` are installed and unchanged.
     async fn is_in_place(&self, file: &NamedFile) -> bool {
         let recorded = Installed::load(self.host).binaries.remove(&file.name);
@@ -212,7 +234,8 @@ impl Upgrade<'_> {
         // A large file is installed as a hard link, which does not flush its content.
         self.host.sync_dirs(&[STAGE]).map_err(write_failure(STAGE))?;
         let directory = if component.file == artifact::CNI_PLUGINS { CNI_DIR } else { self.bin_dir() };
-        let mut record = Binaries { source: file.sha256.clone(), digests: BTreeMap::new() };
+        let bundled = file.url == artifact::FROM_SERVERS;
+        let mut record = Binaries { source: file.sha256.clone(), bundled, digests: BTreeMap::new() };
         for from in staged {
             let to = format!("{directory}/{}", file_name(&from));
             let digest = self.host.sha256(&from).await.map_err(write_failure(&from))?;

@@ -64,6 +64,9 @@ pub struct Target {
     /// machine has them or reaches their registries.
     #[serde(skip_serializing_if = "crate::is_default")]
     pub images: Vec<String>,
+    /// The OS updates of `prepare-patch` and `patch`. For these jobs, `files` has only the runtime.
+    #[serde(skip_serializing_if = "crate::is_default")]
+    pub patch: Option<super::patch::Patch>,
 }
 
 /// A binary or image archive to download. The file is verified by its digest, so the URL need not

@@ -19,6 +19,11 @@ pub enum MaintenanceCommand {
     Drain(DrainArgs),
     /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
     Reboot(DrainArgs),
+    /// Install OS updates on drained nodes, and reboot those that need it
+    ///
+    /// In each pool, a canary resolves the versions and goes first. The other nodes install exactly those
+    /// versions. Kubernetes packages and held packages are not updated.
+    Patch(PatchArgs),
     /// Restart kubelets without a drain, as many at a time as their pools allow
     RestartKubelet(StartArgs),
     /// Remove Muster's cordon, or cancel a drain, reboot or removal; other cordons remain
@@ -193,6 +198,17 @@ pub struct DrainArgs {
     /// The options of the drain.
     #[command(flatten)]
     pub drain: DrainOptionArgs,
+}
+
+/// Arguments of `muster node patch`.
+#[derive(Debug, Args)]
+pub struct PatchArgs {
+    /// Update only the packages that have a security update
+    #[arg(long)]
+    pub security: bool,
+    /// The nodes, and the options of their drains.
+    #[command(flatten)]
+    pub nodes: DrainArgs,
 }
 
 /// Arguments of a command that disrupts nodes.

@@ -27,18 +27,22 @@ pub(crate) async fn run(
         MaintenanceCommand::Reboot(args) => {
             (Action::Reboot, args.start.which, Some(args.drain.options()), args.start.now)
         }
+        MaintenanceCommand::Patch(args) => {
+            let action = if args.security { Action::PatchSecurity } else { Action::Patch };
+            (action, args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
+        }
         MaintenanceCommand::RestartKubelet(args) => (Action::RestartKubelet, args.which, None, args.now),
         MaintenanceCommand::Uncordon(which) => (Action::Uncordon, which, None, false),
         MaintenanceCommand::Skip(which) => (Action::Skip, which, None, false),
     };
     let nodes = select_nodes(action, &which, session, cluster).await?;
-    for node in nodes.iter().filter(|_| matches!(action, Action::Reboot | Action::RestartKubelet)) {
+    for node in nodes.iter().filter(|_| may_reboot(action) || action == Action::RestartKubelet) {
         let findings = node.preflight.iter().flat_map(|report| &report.findings);
         for finding in findings.filter(|it| it.check != muster_cluster::maintenance::drain::REBOOT_REQUIRED) {
             console.warn(&plain(&format!("warning: {}", finding.plan_warning(&node.name))));
         }
     }
-    if action == Action::Reboot || which.nodes.is_empty() {
+    if may_reboot(action) || which.nodes.is_empty() {
         confirm(action, &nodes, which.yes, session, console).await?;
     }
     let ids = nodes.iter().map(|node| node.id.clone()).collect();
@@ -49,6 +53,10 @@ pub(crate) async fn run(
         console.print_result("Node", node, &plain(&show::node_name(node)), &text)?;
     }
     operation::finish(&started.items, which.no_wait, session, console).await
+}
+
+fn may_reboot(action: Action) -> bool {
+    matches!(action, Action::Reboot | Action::Patch | Action::PatchSecurity)
 }
 
 async fn select_nodes(
@@ -85,9 +93,14 @@ async fn confirm(
     session: &Session,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    let verb = if action == Action::RestartKubelet { "Restart the kubelet of" } else { action.as_str_name() };
+    let verb = match action {
+        Action::RestartKubelet => "Restart the kubelet of",
+        Action::Patch => "Install all OS updates on",
+        Action::PatchSecurity => "Install security updates on",
+        _ => action.as_str_name(),
+    };
     let mut question = format!("{verb} {}?", show::node_names(nodes.iter()));
-    let takes_down = matches!(action, Action::Drain | Action::Reboot);
+    let takes_down = action == Action::Drain || may_reboot(action);
     for plane in nodes.iter().filter(|node| takes_down && node.role == Role::ControlPlane.word()) {
         match show::api_outage(&session.cluster(&plane.cluster).await?, plane) {
             Some(outage) if yes => console.warn(&format!("warning: {outage}")),

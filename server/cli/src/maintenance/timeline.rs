@@ -62,6 +62,7 @@ pub(crate) fn of_node(node: &Node) -> Vec<Bar> {
         let work = match (node_maintenance.step(), node_maintenance.purpose.as_str()) {
             (Step::Failed, _) => Some(Part::Phase(Phase::Failed)),
             (_, "update") => Some(Part::Work("update", Phase::Joining)),
+            (_, "patch") => Some(Part::Work("patch", Phase::Joining)),
             (_, "reboot") => Some(Part::Work("reboot", Phase::WaitingForInit)),
             _ => None,
         };

@@ -1,7 +1,7 @@
 //! Formatting of nodes.
 
 use jiff::Timestamp;
-use muster_cluster::{Facts, Preflight, condition::NodeCondition};
+use muster_cluster::{Facts, Preflight, condition::NodeCondition, enums::OsUpdates};
 use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
@@ -12,7 +12,7 @@ use crate::{cluster::output::condition, show};
 
 const COLUMNS: Columns = Columns {
     all: "NAME ROLE PHASE AGE ATTEMPT HOSTNAME ID CLUSTER POOL FINGERPRINT UUID MAC ADDRESS AGENT GENERATION \
-          KUBELET RUNTIME KERNEL GPUS LINKS OS",
+          KUBELET RUNTIME KERNEL UPDATES GPUS LINKS OS",
     narrow: 6,
 };
 
@@ -50,7 +50,7 @@ fn is_outdated(condition: &Condition) -> bool {
     condition.r#type == <&str>::from(NodeCondition::ConfigurationApplied)
 }
 
-fn cells(node: &Node, now: Timestamp) -> [String; 21] {
+fn cells(node: &Node, now: Timestamp) -> [String; 22] {
     let none = (Facts::default(), Preflight::default());
     let (facts, report) = (node.facts.as_deref().unwrap_or(&none.0), node.preflight.as_deref().unwrap_or(&none.1));
     let mac = if facts.boot_mac.is_empty() { facts.macs.first() } else { Some(&facts.boot_mac) };
@@ -73,10 +73,18 @@ fn cells(node: &Node, now: Timestamp) -> [String; 21] {
         report.kubelet_version.clone(),
         report.container_runtime.replacen(' ', "://", 1),
         report.kernel.clone(),
+        updates(report).unwrap_or_default(),
         counted(facts.gpus.iter().map(|(model, count)| (model.clone(), *count))),
         links(report),
         report.os.clone(),
     ]
+}
+
+/// Formats the numbers of a machine's pending updates, such as `12 (3 security)`.
+fn updates(report: &Preflight) -> Option<String> {
+    let count = |updates: OsUpdates| report.pending_updates.get(updates.word());
+    let security = count(OsUpdates::Security).filter(|count| **count > 0).map(|count| format!(" ({count} security)"));
+    Some(format!("{}{}", count(OsUpdates::All)?, security.unwrap_or_default()))
 }
 
 /// Formats things with their numbers, such as `2x25G,1x1G`.

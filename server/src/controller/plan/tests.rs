@@ -241,6 +241,7 @@ impl World {
         }
         let report = match report {
             JobOutcome::Succeeded { .. } => JobOutcome::Succeeded {
+                patch: None,
                 members: joins_etcd.then(|| self.etcd.clone()),
                 observation: (kind == JobKind::WaitReady).then(|| Observation {
                     found: true,

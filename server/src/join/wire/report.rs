@@ -1,6 +1,9 @@
 //! Parses agents' job reports and limits their log output.
 
-use muster_proto::join::v1::{EtcdMembers, Failure, NodeObservation, Outcome, Report as Wire};
+use muster_cluster::maintenance::patch::{Package, PatchResult};
+use muster_proto::join::v1::{
+    EtcdMembers, Failure, NodeObservation, Outcome, PatchResult as WirePatch, Report as Wire,
+};
 use muster_state::{
     JobId, NodeId,
     command::{JobOutcome, Report},
@@ -17,7 +20,8 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
     let outcome = match Outcome::try_from(wire.outcome) {
         Ok(Outcome::Started | Outcome::Progress) => JobOutcome::Running { phase: clip(&wire.phase), observation },
         Ok(Outcome::Succeeded) => {
-            JobOutcome::Succeeded { members: wire.etcd_members.map(members), observation, summary: clip(&wire.summary) }
+            let (members, patch) = (wire.etcd_members.map(members), wire.patch.map(patch));
+            JobOutcome::Succeeded { members, observation, summary: clip(&wire.summary), patch }
         }
         Ok(Outcome::Failed) => {
             let Failure { cause, message, clean } = wire.failure.unwrap_or_default();
@@ -36,6 +40,12 @@ pub fn parse(node: NodeId, wire: Wire) -> Result<Report, String> {
         outcome,
         elapsed_ms: wire.elapsed_ms,
     })
+}
+
+fn patch(WirePatch { packages, has_downloads, needs_reboot, kernel }: WirePatch) -> Box<PatchResult> {
+    // The state machine fails the node for any invalid list, so the log needs only a short one.
+    let packages = if Package::parse_all(&packages).is_some() { packages } else { vec![String::new()] };
+    Box::new(PatchResult { packages, has_downloads, needs_reboot, kernel: clip_to(&kernel, CLAIM_MAX) })
 }
 
 fn members(wire: EtcdMembers) -> Vec<EtcdMember> {

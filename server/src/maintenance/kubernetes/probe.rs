@@ -10,7 +10,7 @@ use http::Method;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::Client;
 use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
-use muster_state::{ClusterId, NodeId, command::RecordProbe, maintenance::probe::ProbePod};
+use muster_state::{ClusterId, NodeId, command::RecordProbe, maintenance::probe::ProbePod, operation::Kind};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -45,7 +45,12 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
     let (mut attempts, mut may_have_pods) = (BTreeMap::new(), true);
     loop {
         let wanted = server.store.read(|state| {
-            state.clusters.get(id).filter(|it| it.maintenance.rollout.is_some()).map(|it| state.probe_pods(it))
+            let has_patch = state.operations.get(id).into_iter().flatten().any(|it| it.kind == Kind::Patch);
+            state
+                .clusters
+                .get(id)
+                .filter(|it| has_patch || it.maintenance.rollout.is_some())
+                .map(|it| state.probe_pods(it))
         });
         if let Some(wanted) = wanted.filter(|wanted| may_have_pods || !wanted.is_empty()) {
             attempts.retain(|key, _| wanted.iter().any(|probe| *key == (probe.node.clone(), probe.id)));

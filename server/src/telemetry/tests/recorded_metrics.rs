@@ -291,7 +291,9 @@ fn with_kernel(kernel: &str) -> Node {
     let mut node = mk_node("a", Some(Role::Worker), &[(Phase::Ready, 1)]);
     node.facts.gpus = [("nvidia:2330".to_owned(), 8)].into();
     let link_speeds = [("eno1".to_owned(), 25_000)].into();
-    node.preflight = Some(Preflight { kernel: kernel.to_owned(), link_speeds, ..Preflight::default() });
+    let pending_updates = [("security".to_owned(), 3)].into();
+    node.preflight =
+        Some(Preflight { kernel: kernel.to_owned(), link_speeds, pending_updates, ..Preflight::default() });
     node
 }
 
@@ -310,6 +312,7 @@ fn facts_are_counted_by_cluster_and_a_replaced_version_drops_to_zero() {
             r#"muster_node_versions{cluster="prod",component="os",version="unknown"} 2"#,
             r#"muster_node_gpus{cluster="prod",model="nvidia:2330"} 16"#,
             r#"muster_node_links{cluster="prod",speed="25000"} 2"#,
+            r#"muster_node_pending_updates{cluster="prod",updates="security"} 6"#,
         ],
     );
 }

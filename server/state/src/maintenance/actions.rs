@@ -29,6 +29,9 @@ impl State {
             |next| AdvanceMaintenance { cluster: cluster.id.clone(), position: cluster.maintenance.position(), next };
         let heirs = cluster.maintenance.left_cycles.keys().filter_map(|name| self.node_named(&cluster.id, name));
         let inherited: Vec<_> = heirs.map(|node| command(MaintenanceMove::InheritCycle(node.id.clone()))).collect();
+        if inherited.is_empty() && !self.due_patches(cluster, now_ms).is_empty() {
+            return vec![command(MaintenanceMove::StartPatch)];
+        }
         // The plan does not know these cycles yet.
         let Some(MaintenancePlan { nodes, plan, .. }) = plan.filter(|_| inherited.is_empty()) else { return inherited };
         let id = |at: usize| nodes[at].id.clone();
@@ -57,6 +60,8 @@ impl State {
     fn job_argument(&self, cluster: &Cluster, node: &Node, kind: JobKind, now_ms: u64) -> JobArgument {
         if kind == JobKind::Reboot {
             JobArgument::Reboot { boot_id: node.boot_to_leave().to_owned(), undrained: None }
+        } else if kind == JobKind::Patch {
+            node.patch_argument()
         } else if kind.removes_node() {
             cluster.removal_argument(kind)
         } else if self.task(node, now_ms).is_some_and(|task| task.pass.job == Some(kind)) {

@@ -105,6 +105,18 @@ messages! {
         "If this cluster is running, approve one of its control planes and run `muster node adopt NAME`";
     cluster_may_exist(problem, fix) = "may already exist: {problem}. {fix}";
     control_plane_adopted() = "a running control plane was adopted";
+    automatic_patch(nodes) = "starting an automatic patch; machines: {nodes}";
+    diskless_not_patched() = "it runs from memory: update its OS image, and reboot it";
+    other_patch_pending(id) = "{id} is already patching it: wait for that, or run `muster operation cancel {id}`";
+    patch_awaits_rollout() = "the cluster's rollout must end first";
+    patch_awaits_canary(name) = "it and the rest of its group wait until the canary, {name}, is patched";
+    patch_packages_invalid() = "its list of packages is invalid or too long";
+    nothing_to_patch() = "has nothing to install";
+    target_patched(reboot, summary) = "patched{reboot}: {summary}";
+    and_rebooted() = " and rebooted";
+    canary_not_patched(name) = "the patch of its canary, {name}, did not complete";
+    kernel_fell_back(kernel, running) =
+        "the new kernel {kernel} did not boot, and the machine runs {running}: its console shows why";
     uncordoned() = "uncordoned";
     skipped() = "skipped";
     cancelled() = "cancelled";

@@ -147,20 +147,11 @@ impl Cluster {
         self.needs()(node)
     }
 
-    /// Returns the drain, reboot or removal that waits to begin on `node`, if any.
-    pub(super) fn request_of(&self, node: &Node, now_ms: u64) -> Option<Request> {
-        if let Some(request) = &node.maintenance.request {
-            let overrides: &[Override] = if request.now { &[Override::Now] } else { &[Override::Requested] };
-            return Some(Request { purpose: request.purpose, overrides });
-        }
-        let is_idle = self.maintenance.running().is_none() && node.maintenance.cycle.is_none();
-        (is_idle && node.wants_reboot(self.pool_of(node), now_ms))
-            .then_some(Request { purpose: Purpose::Reboot, overrides: &[] })
-    }
-
     /// Returns the job that follows the drain in the node's maintenance cycle, if any.
     pub(super) fn cycle_job(&self, node: &Node) -> Option<JobKind> {
-        match node.maintenance.cycle.as_ref()?.purpose {
+        let cycle = node.maintenance.cycle.as_ref()?;
+        match cycle.purpose {
+            Purpose::Patch => Some(cycle.patch_job()),
             // A diskless machine changes its configuration in place.
             Purpose::Update if node.upgrades_by_reboot() && self.rolling_generation().is_none() => {
                 Some(JobKind::Reboot)
@@ -186,6 +177,19 @@ impl Cluster {
 }
 
 impl State {
+    /// Returns the drain, reboot, removal or patch that waits to begin on `node`, if any.
+    pub(super) fn request_of(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Request> {
+        if let Some(request) = &node.maintenance.request {
+            let overrides: &[Override] = if request.now { &[Override::Now] } else { &[Override::Requested] };
+            return Some(Request { purpose: request.purpose, overrides });
+        }
+        let is_idle = cluster.maintenance.running().is_none() && node.maintenance.cycle.is_none();
+        self.patch_request(cluster, node).or_else(|| {
+            (is_idle && node.wants_reboot(cluster.pool_of(node), now_ms))
+                .then_some(Request { purpose: Purpose::Reboot, overrides: &[] })
+        })
+    }
+
     /// Checks that no control plane's components still need the rollout's current run.
     pub(super) fn are_control_planes_updated(&self, cluster: &Cluster) -> bool {
         let needs = cluster.needs();
@@ -353,7 +357,7 @@ impl State {
                 && cluster.rolling_generation().is_some_and(|it| !it.settings.has_own_host_settings(name)),
             needs_key_check: cluster.needs_key_check(node, now_ms),
             may_download_late: false,
-            request: cluster.request_of(node, now_ms),
+            request: self.request_of(cluster, node, now_ms),
             cycle: self.cycle_view(cluster, node, now_ms),
             task: self.task(node, now_ms),
             recovery: self.recovery(cluster, node, now_ms),

@@ -114,3 +114,6 @@ pub const IMAGE_IMPORT: Pass = Pass::new(Nodes::All, JobKind::ImportImages);
 
 /// The only pass of the repair of a kubelet that has no valid client certificate.
 pub const KUBELET_REPAIR: Pass = Pass::new(Nodes::All, JobKind::ReissueKubeletCertificate);
+
+/// The first pass of a patch. The second is a maintenance cycle with the job `patch`.
+pub const PATCH_DOWNLOAD: Pass = Pass::new(Nodes::All, JobKind::PreparePatch);

@@ -3,8 +3,8 @@
 //!
 //! The leader creates a probe Pod on the drained node. If that Pod starts, the `update-kubelet` job
 //! deletes it after the update, the leader creates it again, and the job rolls back unless it starts
-//! again. A node that upgrades by a reboot has nothing to roll back to, so its health gates wait for
-//! the second Pod instead.
+//! again. A node that is patched or upgrades by a reboot has nothing to roll back to, so its health gates
+//! wait for the second Pod instead.
 
 use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, PodSelector};
 use serde::{Deserialize, Serialize};
@@ -46,11 +46,12 @@ pub struct ProbePod {
 impl Cycle {
     /// Returns the [`ProbePod::id`] of the Pod that this step needs, if it needs one.
     fn probe_id(&self) -> Option<u64> {
-        match (self.probe.as_ref().filter(|_| self.purpose == Purpose::Update)?, self.step, &self.boot_id) {
-            (Probe::Pending | Probe::Passed, Step::Drained, _) | (Probe::Passed, Step::Working, None) => {
-                Some(self.began_ms)
-            }
-            (Probe::Passed, Step::Verifying, Some(_)) => Some(self.step_ms),
+        let is_patch = self.purpose == Purpose::Patch;
+        let is_verified_later = is_patch || self.boot_id.is_some();
+        match (self.probe.as_ref().filter(|_| is_patch || self.purpose == Purpose::Update)?, self.step) {
+            (Probe::Pending | Probe::Passed, Step::Drained) => Some(self.began_ms),
+            (Probe::Passed, Step::Working) if !is_verified_later => Some(self.began_ms),
+            (Probe::Passed, Step::Verifying) if is_verified_later => Some(self.step_ms),
             _ => None,
         }
     }
@@ -74,15 +75,15 @@ impl Node {
 }
 
 impl State {
-    /// Makes the update that has just begun on node `id` wait for a probe, unless its pool has turned
+    /// Makes the update or patch that has just begun on node `id` wait for a probe, unless its pool has turned
     /// the gate off, or already has an updated node.
     pub(super) fn begin_probe(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get(id) else { return };
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return };
-        let Some((rollout, pool)) = cluster.maintenance.running().zip(cluster.pool_of(node)) else { return };
+        let Some(pool) = cluster.pool_of(node) else { return };
         let is_updated = |other: &Node| {
             other.placement().is_some_and(|place| place.pool == pool.name)
-                && other.has_done(rollout, JobKind::UpdateKubelet)
+                && cluster.maintenance.running().is_some_and(|it| other.has_done(it, JobKind::UpdateKubelet))
                 && other.maintenance.cycle.as_ref().is_none_or(|cycle| cycle.purpose != Purpose::Update)
         };
         // A simulated machine has no container runtime.

@@ -65,6 +65,12 @@ pub struct ClusterMaintenance {
     /// The comparison of the Nodes' cordons with the records that is due after a restore.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub cordon_check: Option<CordonCheck>,
+    /// When Muster last started a patch for the pools' `osUpdates`.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub patched_ms: u64,
+    /// When Muster last started any patch, which includes the runtime of a replaced bundle.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub runtime_patched_ms: u64,
 }
 
 /// A pending comparison of the Nodes' cordons with the records.
@@ -367,6 +373,8 @@ pub enum Purpose {
     Drain,
     /// The machine's removal from its cluster.
     Remove,
+    /// The installation of OS updates, and a reboot if they need one.
+    Patch,
 }
 
 /// One maintenance operation on a machine: cordon and drain it, run its job, uncordon it, and wait
@@ -420,6 +428,9 @@ pub struct Cycle {
     /// The result of the probe before the update. `None` unless the node is its pool's canary.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probe: Option<super::probe::Probe>,
+    /// The progress of the patch for which the cycle began, if it did.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub patch: Option<Box<super::patch::PatchProgress>>,
 }
 
 /// A cordon that lasts until a user removes it, whatever other work starts, ends or is cancelled meanwhile.
@@ -482,6 +493,7 @@ impl Cycle {
             healthy_ms: None,
             still_cordoned: false,
             probe: None,
+            patch: None,
         }
     }
 

@@ -4,6 +4,7 @@ use muster_cluster::{
     JobArgument, claim,
     maintenance::{
         drain::{Drain, DrainOptions, Drained, PodsLeft},
+        patch::PatchResult,
         upgrade::Inspection,
     },
 };
@@ -29,7 +30,7 @@ const BACKOFF_MS: (u64, u64) = (1_000, 30_000);
 
 impl State {
     /// Records the result of a node's upgrade or reboot job.
-    pub(crate) fn record_maintenance_result(&mut self, job: &Job) {
+    pub(crate) fn record_maintenance_result(&mut self, job: &Job, patch: &PatchResult) {
         let now_ms = self.now_ms;
         let Some(node) = self.nodes.get_mut(&job.node) else { return };
         node.job_mut(&job.id).into_iter().for_each(|job| job.input = JobInput::Maintenance(JobArgument::None));
@@ -47,6 +48,8 @@ impl State {
                 cycle.enter(Step::Returning, now_ms);
             } else if job.kind == JobKind::UpdateKubelet {
                 cycle.leave(now_ms);
+            } else if job.kind == JobKind::Patch {
+                cycle.note_patch(&job.evidence.message, patch, now_ms);
             }
         }
         let release = cluster.maintenance.rollout.as_ref().and_then(|rollout| rollout.release());
@@ -56,7 +59,9 @@ impl State {
         if job.kind == JobKind::UpdateControlPlane && release.is_some() {
             (cluster.drift.settings.changed_ms, cluster.drift.upgraded_ms) = (now_ms, now_ms);
         }
-        if let Some(upgrade) = cluster.maintenance.running_mut().filter(|_| job.kind != JobKind::Reboot) {
+        if let Some(upgrade) =
+            cluster.maintenance.running_mut().filter(|_| !matches!(job.kind, JobKind::Reboot | JobKind::Patch))
+        {
             node.note_done(upgrade.run, job.kind);
             if job.kind == JobKind::UpgradeEtcd {
                 upgrade.inspection_from_ms = now_ms;
@@ -109,6 +114,8 @@ impl State {
             // plane may have left no API server to drain it with.
             cycle.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
             cycle.boot_id = None;
+            // The job `patch` checks whether the cause of a failed boot is gone.
+            cycle.patch.iter_mut().for_each(|patch| (patch.installed, patch.reboot_to) = (None, None));
         } else if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.step == Step::Draining) {
             // The drain has timed out, and gets its full time again.
             cycle.enter(Step::Draining, self.now_ms);
@@ -311,6 +318,8 @@ impl State {
                 return self.fail_maintenance(id, why);
             }
             node.note_done(upgrade.run, JobKind::UpdateKubelet);
+        } else if let Err(why) = node.note_patch_reboot() {
+            return self.fail_maintenance(id, why);
         }
         node.maintenance.cycle.iter_mut().for_each(|cycle| cycle.leave(self.now_ms));
     }
@@ -351,8 +360,8 @@ impl Node {
         }
     }
 
-    /// Cancels the node's queued or running work of this purpose, and no other. A reboot that has begun
-    /// finishes with its health gates, unless it has failed.
+    /// Cancels the node's queued or running work of this purpose, and no other. A reboot or a patch that has
+    /// begun finishes with its health gates, unless it has failed.
     pub(crate) fn cancel_work(&mut self, purpose: Purpose, now_ms: u64) {
         let own = &mut self.maintenance;
         own.request.take_if(|request| request.purpose == purpose);
@@ -360,7 +369,8 @@ impl Node {
         if let Some(options) = cycle.own_drain.take_if(|_| purpose == Purpose::Drain) {
             cycle.drain = options;
         }
-        let must_finish = purpose == Purpose::Reboot && cycle.is_at_work() && own.failure.is_none();
+        let must_finish =
+            matches!(purpose, Purpose::Reboot | Purpose::Patch) && cycle.is_at_work() && own.failure.is_none();
         // A cordon without a hold only waits for the queued work.
         if (cycle.purpose == purpose && !must_finish) || (cycle.step == Step::Held && cycle.hold.is_none()) {
             self.stop_cycle(msg::cancelled(), now_ms);

@@ -2,7 +2,7 @@
 
 use super::{
     Task, TaskState,
-    passes::{CA_REPAIR, IMAGE_IMPORT, KUBELET_REPAIR, RENEWAL},
+    passes::{CA_REPAIR, IMAGE_IMPORT, KUBELET_REPAIR, PATCH_DOWNLOAD, RENEWAL},
 };
 use crate::{
     State,
@@ -31,6 +31,7 @@ impl State {
             .or_else(|| self.is_kubelet_repair_due(node, now_ms).then(|| due(KUBELET_REPAIR, Vec::new(), 0)))
             .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))
             .or_else(|| self.is_import_due(node, now_ms).then(|| due(IMAGE_IMPORT, Vec::new(), u64::MAX)))
+            .or_else(|| self.is_patch_download_due(node).then(|| due(PATCH_DOWNLOAD, Vec::new(), u64::MAX)))
             .or_else(|| self.operation_task(node))
     }
 }

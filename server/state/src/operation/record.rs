@@ -27,6 +27,9 @@ pub struct Operation {
     pub ended_ms: u64,
     /// The outcome, or `None` while the operation is open. It never changes once it is set.
     pub outcome: Option<Outcome>,
+    /// The record of a patch, while it is open.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub patch: Option<Box<crate::maintenance::patch::Patch>>,
 }
 
 /// One node of an operation.

@@ -61,6 +61,7 @@ impl State {
                 created_ms,
                 ended_ms: 0,
                 outcome: None,
+                patch: None,
             });
         }
         for id in nodes {
@@ -141,7 +142,7 @@ impl State {
         let Some(all) = self.operations.get_mut(cluster) else { return };
         for operation in all.iter_mut().filter(|it| it.is_open() && ends(it)) {
             operation.targets.values_mut().for_each(|it| _ = it.outcome.get_or_insert_with(|| outcome.clone()));
-            (operation.outcome, operation.ended_ms) = (Some(outcome.clone()), self.now_ms);
+            (operation.outcome, operation.ended_ms, operation.patch) = (Some(outcome.clone()), self.now_ms, None);
         }
         evict(all);
     }

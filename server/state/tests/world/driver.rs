@@ -157,7 +157,7 @@ fn at_step(state: &State, node: &Node, place: &Placement, step: &Job) -> Option<
     } else {
         let members = (step.kind == JobKind::JoinEtcd).then(|| vec![member(place.name.as_str(), false)]);
         let observation = Observation { found: true, ready: true, ..Observation::default() };
-        JobOutcome::Succeeded { members, observation: Some(observation), summary: String::new() }
+        JobOutcome::Succeeded { members, observation: Some(observation), summary: String::new(), patch: None }
     };
     Some(report(node, step.kind, outcome).into())
 }
@@ -293,7 +293,7 @@ pub(crate) fn failure(cause: &str, clean: bool) -> JobOutcome {
 
 /// Returns a successful outcome, with etcd's member list if given.
 pub(crate) fn done(members: Option<Vec<EtcdMember>>) -> JobOutcome {
-    JobOutcome::Succeeded { members, observation: None, summary: String::new() }
+    JobOutcome::Succeeded { members, observation: None, summary: String::new(), patch: None }
 }
 
 /// Returns a failed outcome that left the machine unchanged.

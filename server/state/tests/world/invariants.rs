@@ -179,7 +179,10 @@ fn check_jobs(state: &State) {
                 job.is_order()
                     || job.is_maintenance()
                     || matches!(job.kind, JobKind::RestartKubelet | JobKind::CheckUpdate)
-                    || matches!(job.kind, JobKind::ReissueKubeletCertificate | JobKind::ImportImages)
+                    || matches!(
+                        job.kind,
+                        JobKind::ReissueKubeletCertificate | JobKind::ImportImages | JobKind::PreparePatch
+                    )
                     || node.is_control_plane()
             );
         }

@@ -4,7 +4,7 @@ use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 
 use super::*;
 use crate::jobs::kubeadm::caches::NeedsRestartingCache;
-use crate::jobs::reboot::finding;
+use crate::jobs::reboot::{finding, kernel};
 
 /// Runs a reboot job for boot ID `b1` and stops the agent after `stop_after` seconds. Returns the
 /// outcome and the number of reboot commands issued.
@@ -123,4 +123,33 @@ async fn result_of_the_needs_restarting_command_is_cached_and_its_errors_are_ign
         .await
         .is_none()
     );
+}
+
+fn host_with_files(files: &[(&str, &str)]) -> FakeHost {
+    let host = FakeHost::default();
+    files.iter().for_each(|(path, text)| host.write_atomic(path, 0, text.as_bytes()).unwrap());
+    host
+}
+
+#[tokio::test]
+async fn newer_kernel_of_the_running_flavour_requires_a_reboot_unless_it_has_failed_to_boot() {
+    for (running, installed, entry, expected) in [
+        ("6.12.9+deb13-amd64", "6.12.10+deb13-amd64", "+1", (true, false)),
+        ("6.12.9+deb13-amd64", "6.12.10+deb13-amd64", "+0-1", (false, true)),
+        ("6.12.10+deb13-amd64", "6.12.9+deb13-amd64", "", (false, false)),
+        ("6.12.9+deb13-amd64", "6.12.10+deb13-rt-amd64", "", (false, false)),
+        ("6.1.0-9-amd64", "6.12.9+deb12-amd64", "", (true, false)),
+        ("6.8.0-45-generic", "6.8.0-101-generic", "", (true, false)),
+        ("5.14.0-427.13.1.el9_4.x86_64", "5.14.0-503.11.1.el9_5.x86_64", "", (true, false)),
+        ("5.14.0-427.13.1.el9_4.x86_64", "0-rescue-99ab", "", (false, false)),
+    ] {
+        let paths = [running, installed].map(|release| format!("/boot/vmlinuz-{release}"));
+        let entry = format!("/boot/efi/loader/entries/debian-{installed}{entry}.conf");
+        let files = [("/proc/sys/kernel/osrelease", running), (&paths[0], ""), (&paths[1], ""), (&entry, "")];
+        let host = host_with_files(&files);
+        let required = finding(&host, &NeedsRestartingCache::default()).await;
+        assert_eq!((required.is_some(), kernel::failed_boot(&host).is_some()), expected, "{running} {entry}");
+        host.remove(&paths[0]).unwrap();
+        assert_eq!(kernel::pending(&host), None, "a container does not run the kernels in its /boot");
+    }
 }

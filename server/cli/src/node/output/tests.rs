@@ -85,7 +85,7 @@ fn table_marks_disconnected_nodes() {
 fn wide_node_table_includes_the_identifiers_versions_and_hardware_of_each_node() {
     let report = serde_json::json!({
         "kubeletVersion": "v1.34.3", "containerRuntime": "containerd 2.1.9", "kernel": "6.12.9", "os": "Debian 13",
-        "linkSpeeds": { "a": 2500, "b": 25000, "c": 25000, "d": 100 },
+        "linkSpeeds": { "a": 2500, "b": 25000, "c": 25000, "d": 100 }, "pendingUpdates": { "all": 12, "security": 3 },
     });
     let node = Node {
         configuration_generation: 3,
@@ -96,9 +96,9 @@ fn wide_node_table_includes_the_identifiers_versions_and_hardware_of_each_node()
     assert_eq!(
         node_table(&[node], true, noon()).render(false),
         "NAME   ROLE     PHASE               AGE   ATTEMPT   HOSTNAME    ID     CLUSTER   POOL     FINGERPRINT   UUID   MAC                 \
-         ADDRESS     AGENT   GENERATION   KUBELET   RUNTIME              KERNEL   GPUS            LINKS                 OS          MESSAGE\n\
+         ADDRESS     AGENT   GENERATION   KUBELET   RUNTIME              KERNEL   UPDATES           GPUS            LINKS                 OS          MESSAGE\n\
          n1     worker   Ready (simulated)   10m   1         localhost   7f3c   prod      worker   sha256:abab   7a0f   52:54:00:12:34:ac   \
-         192.0.2.7   0.1.0   3            v1.34.3   containerd://2.1.9   6.12.9   8xnvidia:2330   2x25G,1x2.5G,1x100M   Debian 13   <none>\n"
+         192.0.2.7   0.1.0   3            v1.34.3   containerd://2.1.9   6.12.9   12 (3 security)   8xnvidia:2330   2x25G,1x2.5G,1x100M   Debian 13   <none>\n"
     );
 }
 

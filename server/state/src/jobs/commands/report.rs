@@ -1,4 +1,4 @@
-use muster_cluster::claim;
+use muster_cluster::{claim, maintenance::patch::PatchResult};
 use serde::{Deserialize, Serialize};
 
 mod failed;
@@ -49,6 +49,9 @@ pub enum JobOutcome {
         observation: Option<Observation>,
         /// A one-line, human-readable summary of the result. May be empty.
         summary: String,
+        /// The result of `prepare-patch` or `patch`.
+        #[serde(default, skip_serializing_if = "crate::is_default")]
+        patch: Option<Box<PatchResult>>,
     },
     /// The job has failed. For a join step, the cause determines whether it is retried.
     Failed {
@@ -97,7 +100,7 @@ impl Report {
                 failed::apply(state, &at, failed::Failure { cause: &cause, message: &message, clean });
             }
             (_, JobOutcome::Running { .. }) => {}
-            (JobInput::Maintenance(_), _) => state.record_maintenance_result(&job),
+            (JobInput::Maintenance(_), outcome) => state.record_maintenance_result(&job, &outcome.patch()),
             (JobInput::Task(_), outcome) => task::apply(state, &job, &outcome),
             (JobInput::Order(_), _) => {
                 emit_job_finished(state, &job);
@@ -157,6 +160,10 @@ impl Report {
 }
 
 impl JobOutcome {
+    fn patch(&self) -> PatchResult {
+        if let Self::Succeeded { patch: Some(result), .. } = self { (**result).clone() } else { PatchResult::default() }
+    }
+
     /// Rejects a success report for a `WaitReady` job unless the report shows that the Node is
     /// Ready.
     fn check(&self, kind: JobKind) -> Result<(), Refusal> {

@@ -75,6 +75,8 @@ pub enum MaintenanceMove {
     LeaveBehind(NodeId),
     /// The node takes over the unfinished cycle of a removed node that had its name.
     InheritCycle(NodeId),
+    /// The automatic patch that is due starts.
+    StartPatch,
     /// A node's removal takes a step.
     Remove {
         /// The node.
@@ -88,7 +90,7 @@ impl MaintenanceMove {
     /// Returns the node that the move concerns, if any.
     pub const fn node(&self) -> Option<&NodeId> {
         match self {
-            Self::EnterStage(_) | Self::EndRun => None,
+            Self::EnterStage(_) | Self::EndRun | Self::StartPatch => None,
             Self::StartJob { node, .. } | Self::StartCycle { node, .. } | Self::Remove { node, .. } => Some(node),
             Self::DrainAgain(node) | Self::Return(node) | Self::LeaveBehind(node) | Self::InheritCycle(node) => {
                 Some(node)
@@ -137,6 +139,7 @@ impl AdvanceMaintenance {
             }
             MaintenanceMove::LeaveBehind(node) => leave_behind(state, id, &node)?,
             MaintenanceMove::InheritCycle(node) => inherit_cycle(state, id, &node)?,
+            MaintenanceMove::StartPatch => state.start_automatic_patch(id)?,
             MaintenanceMove::Remove { node, step } => state.advance_removal(id, &node, step, context)?,
         }
         // The moves of a batch have one timestamp, and a change of the cluster settles all its operations.
@@ -297,7 +300,7 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
     require(
         !own.cycle.as_ref().is_some_and(Cycle::is_active) && node.maintenance_job().is_none() && own.failure.is_none(),
     )?;
-    let overrides = match (cluster.request_of(node, now_ms), cluster.maintenance.running()) {
+    let overrides = match (state.request_of(cluster, node, now_ms), cluster.maintenance.running()) {
         (Some(request), _) if request.purpose == purpose => request.overrides,
         (None, Some(rollout)) if purpose == Purpose::Update => {
             // A kubelet must not be newer than an API server.
@@ -322,6 +325,8 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
     state.node_event(false, Reason::MaintenanceStarted, text, id);
     if purpose == Purpose::Update {
         state.begin_probe(id);
+    } else if purpose == Purpose::Patch {
+        state.begin_patch(id);
     }
     state.refresh_node(id);
     Ok(())

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use muster_cluster::maintenance::drain::DrainOptions;
+use muster_cluster::{enums::OsUpdates, maintenance::drain::DrainOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -56,6 +56,11 @@ pub enum NodeAction {
     /// Restarts the node's kubelet, without a drain.
     #[strum(to_string = "restart-kubelet", serialize = "RestartKubelet")]
     RestartKubelet,
+    /// Installs all OS updates on the drained node, and reboots it if they need that.
+    Patch,
+    /// Like `Patch`, but only for the packages that have a security update.
+    #[strum(to_string = "security-patch", serialize = "PatchSecurity")]
+    PatchSecurity,
 }
 
 impl NodeAction {
@@ -66,7 +71,17 @@ impl NodeAction {
             Self::Reboot => Some(Kind::Reboot),
             Self::Uncordon => Some(Kind::Uncordon),
             Self::RestartKubelet => Some(Kind::KubeletRestart),
+            Self::Patch | Self::PatchSecurity => Some(Kind::Patch),
             Self::Skip | Self::Retry => None,
+        }
+    }
+
+    /// Returns the OS updates that the action installs, if it is a patch.
+    fn updates(self) -> Option<OsUpdates> {
+        match self {
+            Self::Patch => Some(OsUpdates::All),
+            Self::PatchSecurity => Some(OsUpdates::Security),
+            Self::Drain | Self::Reboot | Self::Uncordon | Self::Skip | Self::Retry | Self::RestartKubelet => None,
         }
     }
 
@@ -96,7 +111,7 @@ impl MaintainNodes {
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             if undrained.is_some() {
                 node.maintenance.request = undrained;
-            } else if self.action.job().is_none() {
+            } else if self.action.job().is_none() && self.action.updates().is_none() {
                 self.apply_to_node(
                     node,
                     cluster.maintenance.running().map_or(0, |upgrade| upgrade.number),
@@ -112,7 +127,10 @@ impl MaintainNodes {
             }
             state.refresh_node(id);
         }
-        self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes));
+        match self.action.updates() {
+            Some(updates) => state.request_patch(&self.nodes, updates, &self.drain),
+            None => self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes)),
+        }
         if self.now {
             state.expedite_requested_operations(&self.nodes);
         }
@@ -192,6 +210,9 @@ impl MaintainNodes {
                 msg::last_job_failed()
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
+            NodeAction::Patch | NodeAction::PatchSecurity => {
+                state.patch_refusal(cluster, node, self.action.updates()?)?
+            }
             NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet => return None,
         };
         Some(problem)
@@ -223,7 +244,7 @@ impl MaintainNodes {
                 // The drain of other work may leave Pods that this one must evict.
                 own.request = request(Purpose::Drain).filter(|_| cycle.purpose != Purpose::Drain);
             }
-            (NodeAction::RestartKubelet, _) => {}
+            (NodeAction::RestartKubelet | NodeAction::Patch | NodeAction::PatchSecurity, _) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
             (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
                 cycle.override_drain(&self.drain, Purpose::Reboot);

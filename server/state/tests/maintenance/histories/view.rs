@@ -173,6 +173,7 @@ fn cycle(it: &Machine, purpose: Purpose, step: Step) -> CycleView {
         Purpose::Update | Purpose::Reboot => Some(JobKind::Reboot),
         Purpose::Remove if it.control_plane => Some(JobKind::LeaveControlPlane),
         Purpose::Remove => Some(JobKind::Decommission),
+        Purpose::Patch => Some(JobKind::Patch),
         Purpose::Drain => None,
     };
     let has_job = matches!(step, Step::Drained | Step::Working);

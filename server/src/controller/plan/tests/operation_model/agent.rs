@@ -8,6 +8,7 @@ use muster_cluster::{
     drift::CA_LOST,
     facts::KUBELET_CERTIFICATE,
     install::disk,
+    maintenance::patch::PatchResult,
 };
 use muster_state::{
     command::{ApproveNode, RecordDisconnection, RecordSnapshot},
@@ -47,7 +48,7 @@ impl Impact {
             // Without consent, the agent writes only to an empty disk.
             K::InstallOs if matches!(job.argument(), JobArgument::OsInstall(it) if !it.wipe.is_empty()) => Self::Wipe,
             K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
-            K::ReissueKubeletCertificate | K::ImportImages | K::PrepareHost => Self::None,
+            K::ReissueKubeletCertificate | K::ImportImages | K::PrepareHost | K::PreparePatch => Self::None,
             K::UpdateHost => Self::Runtime,
             kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
@@ -199,7 +200,8 @@ impl Model {
         let can_start = |job: &&Job| job.kind != JobKind::WaitReady || (machine.is_ready() && self.world.api_is_up);
         let next = self.instructions(at).find(can_start).filter(|_| machine.is_connected() && machine.task.is_none());
         let Some((job, attempt)) = next.cloned().zip(self.node(at).map(|node| node.attempt)) else { return };
-        let can_fail = !job.kind.prepares_update() && job.kind != JobKind::TakeSnapshot;
+        let can_fail =
+            !job.kind.prepares_update() && !matches!(job.kind, JobKind::TakeSnapshot | JobKind::PreparePatch);
         let fails = can_fail && self.machines[at].faults.remove(&Fault::FailingJob);
         let outcome = match if fails { Err("an injected fault".to_owned()) } else { self.execute(at, &job) } {
             Ok(()) => JobOutcome::Succeeded {
@@ -207,6 +209,14 @@ impl Model {
                 observation: Some(Observation { found: true, ready: true, ..Observation::default() })
                     .filter(|_| job.kind == JobKind::WaitReady),
                 summary: String::new(),
+                // Every other machine needs a reboot.
+                patch: matches!(job.kind, JobKind::PreparePatch | JobKind::Patch).then(|| {
+                    Box::new(PatchResult {
+                        has_downloads: true,
+                        needs_reboot: at.is_multiple_of(2),
+                        ..PatchResult::default()
+                    })
+                }),
             },
             Err(message) => {
                 let clean = !job.kind.is_step() || !self.machines[at].is_member();

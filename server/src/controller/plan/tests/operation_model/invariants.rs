@@ -71,6 +71,7 @@ pub(super) struct Memory {
     pub(super) rollout_ignores_window: bool,
     /// The workers' `maxUnavailable`.
     pub(super) budget: usize,
+    pub(super) os_updates: muster_cluster::enums::OsUpdates,
     pub(super) nodes: [NodeMemory; MACHINES],
     /// The ID and the revision of the last restored etcd.
     restored: (u64, u64),
@@ -83,6 +84,8 @@ pub(super) struct Memory {
 pub(super) struct NodeMemory {
     /// The requested drains, reboots and removals that have not begun.
     pub(super) requests: Vec<(Purpose, Urgency)>,
+    /// The most urgent patch that was requested. Unlike `requests`, it outlasts an uncordon.
+    pub(super) patch: Option<Urgency>,
     pub(super) renewal: Option<Urgency>,
     pub(super) kubelet_restart: Option<Urgency>,
     pub(super) is_skipped: bool,
@@ -102,12 +105,13 @@ pub(super) struct NodeMemory {
 
 impl NodeMemory {
     fn request(&self, purpose: Purpose) -> Option<Urgency> {
-        self.requests.iter().filter(|it| it.0 == purpose).map(|it| it.1).max()
+        let patch = self.patch.filter(|_| purpose == Purpose::Patch);
+        self.requests.iter().filter(|it| it.0 == purpose).map(|it| it.1).max().or(patch)
     }
 }
 
 fn follows_drain(kind: JobKind) -> bool {
-    matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot | JobKind::LeaveControlPlane | JobKind::Decommission)
+    matches!(kind, JobKind::UpdateKubelet | JobKind::Reboot | JobKind::Patch) || kind.removes_node()
 }
 
 /// Returns the invariants that a user waives with a request.

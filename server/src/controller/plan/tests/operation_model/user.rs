@@ -7,6 +7,7 @@
 use muster_cluster::{
     artifact::{Artifact, ArtifactFile, ArtifactKind},
     configuration::encryption::Key,
+    enums::OsUpdates,
     maintenance::drain::DrainOptions,
     release::Release,
 };
@@ -69,6 +70,10 @@ pub(super) enum Op {
     Drain(usize, Urgency),
     Reboot(usize, Urgency),
     RestartKubelet(usize, Urgency),
+    /// Patches a machine and the next one, which waits for the canary if it is of the same pool.
+    Patch(usize, Urgency),
+    /// Sets `osUpdates` in all pools.
+    EnableOsUpdates,
     Remove(usize, Urgency),
     RemovePoweredOff(usize),
     /// Removes the machine's member from etcd, as `muster etcd remove` does.
@@ -128,6 +133,8 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
             vec![Op::Reboot(at, Normal)],
             vec![Op::Reboot(at, Now)],
             vec![Op::RestartKubelet(at, Normal)],
+            vec![Op::Patch(at, Normal)],
+            vec![Op::Inject(at, Fault::FailingJob), Op::Patch(at, Now)],
             vec![Op::Remove(at, Normal)],
             vec![Op::Remove(at, Now)],
             vec![Op::Inject(at, Fault::PoweredOff), Op::RemovePoweredOff(at)],
@@ -153,6 +160,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::NetworkBoot(SPARE_WORKER)],
         vec![Op::NetworkBoot(control_plane), Op::Wipe(control_plane)],
         vec![Op::NetworkBoot(control_plane), Op::RemoveMember(control_plane), Op::Tick(1), Op::Wipe(control_plane)],
+        vec![Op::EnableOsUpdates],
         vec![Op::Renew(Normal)],
         vec![Op::Renew(Now)],
         vec![Op::Age(None, Certificates::Due)],
@@ -193,10 +201,7 @@ impl Model {
         }
         let cluster = self.world.cluster.clone();
         match op {
-            Op::Apply(edit) => {
-                let file = self.edit(edit);
-                _ = self.apply(&file);
-            }
+            Op::Apply(edit) => self.apply_edit(edit),
             Op::Roll => self.start_rollout(&[], Urgency::Normal),
             Op::Upgrade(urgency) => self.start_rollout(&[NEXT_VERSION], urgency),
             Op::Rewrite => {
@@ -206,6 +211,8 @@ impl Model {
             Op::Drain(at, urgency) => self.maintain_node(at, NodeAction::Drain, urgency),
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
             Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
+            Op::Patch(at, urgency) => self.patch([at, (at + 1) % MACHINES], urgency),
+            Op::EnableOsUpdates => self.memory.os_updates = OsUpdates::All,
             Op::Remove(at, urgency) => self.remove(at, urgency, BTreeSet::new()),
             Op::RemovePoweredOff(at) if !self.machines[at].is_off() => {}
             Op::RemovePoweredOff(at) => self.remove(at, Urgency::Normal, [self.machines[at].id.clone()].into()),
@@ -263,6 +270,7 @@ impl Model {
         let (spec, memory) = (&mut self.world.state.clusters.get_mut(&self.world.cluster).unwrap().spec, &self.memory);
         spec.maintenance = Vec::from_iter(memory.is_window_closed.then(|| LATER_WINDOW.to_owned()));
         spec.pools.iter_mut().for_each(|pool| pool.install.os_image = OS_IMAGE.into());
+        spec.pools.iter_mut().for_each(|pool| pool.os_updates = memory.os_updates);
         spec.pools[1].max_unavailable = memory.budget.into();
         spec.pools[1].max_failed = u32::from(memory.budget > 1);
     }
@@ -274,6 +282,11 @@ impl Model {
             self.node(at).is_none_or(|node| node.has_joined() && machine.is_member() && !machine.disk.has_left)
         };
         (0..MACHINES).all(has_joined) && !self.cluster().is_restoring()
+    }
+
+    fn apply_edit(&mut self, edit: Edit) {
+        let file = self.edit(edit);
+        _ = self.apply(&file);
     }
 
     fn edit(&mut self, edit: Edit) -> ClusterFile {
@@ -355,6 +368,15 @@ impl Model {
                 NodeAction::Uncordon => memory.requests.clear(),
                 _ => memory.is_skipped |= action == NodeAction::Skip,
             }
+        });
+    }
+
+    fn patch(&mut self, machines: [usize; 2], urgency: Urgency) {
+        let nodes = machines.iter().filter_map(|at| self.node(*at)).map(|node| node.id.clone()).collect();
+        let (action, drain, now) = (NodeAction::Patch, DrainOptions::default(), urgency == Urgency::Now);
+        let request = MaintainNodes { nodes, action, drain, now };
+        self.request(request, |memory| {
+            machines.iter().for_each(|at| memory.nodes[*at].patch = memory.nodes[*at].patch.max(Some(urgency)))
         });
     }
 

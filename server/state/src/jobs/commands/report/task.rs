@@ -28,6 +28,13 @@ pub(super) fn apply(state: &mut State, job: &Job, outcome: &JobOutcome) {
                 emit_job_finished(state, job);
             }
         }
+        _ if job.kind == JobKind::PreparePatch => {
+            state.record_patch_download(job, &outcome.patch());
+            // Most daily downloads find nothing.
+            if job.state == JobState::Failed {
+                emit_job_finished(state, job);
+            }
+        }
         (JobArgument::Restore(_), _) => {
             emit_job_finished(state, job);
             state.record_restore_job(&cluster, job);

@@ -32,6 +32,8 @@ pub(super) fn apply(
         return state.start_kubelet_repair(id);
     } else if kind == JobKind::ImportImages {
         return state.start_import(id);
+    } else if kind == JobKind::PreparePatch {
+        return state.start_patch_download(id);
     } else if state.pending_operations(node).any(|operation| operation.kind.job() == Some(kind)) {
         return state.start_operation_job(id, kind);
     }
@@ -94,7 +96,8 @@ fn check(
     }
     let target = argument.update_target()?;
     if cycle.is_some() {
-        return started(is_drained && kind != JobKind::Reboot);
+        let is_current = kind != JobKind::Patch || *argument == node.patch_argument();
+        return started(is_drained && is_current && kind != JobKind::Reboot);
     }
     let rollout = cluster.maintenance.running().filter(|_| node.maintenance.removal.is_none())?;
     if kind == JobKind::RepairControlPlane {

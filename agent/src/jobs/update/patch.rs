@@ -1,0 +1,155 @@
+//! The jobs `prepare-patch` and `patch`, which download and install OS updates and the runtime of a
+//! replaced bundle. See docs/clusters/os-updates.md.
+
+use muster_cluster::Cause;
+use muster_cluster::enums::OsUpdates;
+use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
+use muster_cluster::maintenance::patch::{Package, Patch, PatchResult};
+use muster_cluster::maintenance::upgrade::Target;
+
+use super::checkpoint::STAGE;
+use super::{Upgrade, check_files};
+use crate::instruction::JobKind;
+use crate::jobs::kubeadm::{Kubeadm, Scrubber};
+use crate::jobs::os_updates::{DOWNLOADS, Packages};
+use crate::jobs::reboot::{self, kernel, services};
+use crate::jobs::{Job, JobReporter, done, failed, write_failure};
+use crate::preflight::JoinProgress;
+use crate::report::{JobResult, Observations};
+
+/// The [`Target`] of the last `prepare-patch`, with only the packages that this machine needs. It is
+/// written once the downloads are on disk, and outlasts them, so that `patch` can be repeated.
+const PREPARED: &str = "/var/lib/muster-patch/prepared.json";
+
+fn parse_packages(patch: &Patch) -> Result<Vec<Package>, JobResult> {
+    let message = "the list of packages is invalid or too long: update some of them by hand";
+    Package::parse_all(&patch.packages).ok_or_else(|| failed(Cause::PayloadUnreadable, message))
+}
+
+fn texts(packages: &[Package]) -> Vec<String> {
+    packages.iter().map(Package::to_string).collect()
+}
+
+fn describe(packages: usize, has_runtime: bool) -> String {
+    let runtime = if has_runtime { " and the bundle's runtime" } else { "" };
+    format!("{packages} package{}{runtime}", if packages == 1 { "" } else { "s" })
+}
+
+impl Kubeadm {
+    /// Runs `prepare-patch` or `patch`.
+    pub(crate) async fn patch(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let (host, scrubber) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub));
+        let requested = job.argument.update_target().and_then(|it| Some((it.clone(), it.patch.clone()?)));
+        let Some((mut target, mut patch)) = requested else { return JobResult::Failed(job.wrong_argument()) };
+        if job.kind == JobKind::Patch {
+            target = serde_json::from_slice(&host.read(PREPARED).unwrap_or_default()).unwrap_or_default();
+            let Some(prepared) = target.patch.clone().filter(|it| it.operation == patch.operation) else {
+                let message = "the downloads are gone: run `muster node uncordon`, and patch the node again";
+                return failed(Cause::PreflightFailed, message);
+            };
+            patch = prepared;
+        }
+        if let Err(why) = check_files(&target) {
+            return failed(Cause::PayloadUnreadable, format!("invalid patch request: {why}"));
+        }
+        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        if job.kind == JobKind::PreparePatch {
+            return Box::pin(upgrade.prepare_patch(patch)).await.map_or_else(|outcome| outcome, JobResult::Succeeded);
+        }
+        let outcome = Box::pin(upgrade.install_patch(&patch)).await;
+        if outcome != Err(JobResult::Stopped) {
+            reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
+        }
+        outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
+    }
+}
+
+impl Upgrade<'_> {
+    fn package_manager(&self) -> Result<Packages<'_>, JobResult> {
+        if let Some(partition) = kernel::unmounted_boot_partition(self.host) {
+            let message = format!("{partition} is not mounted, so a new kernel would not boot: `mount {partition}`");
+            return Err(failed(Cause::PreflightFailed, message));
+        }
+        Packages::new(self.host, &self.job.stop, self.reporter)
+    }
+
+    async fn prepare_patch(&self, mut patch: Patch) -> Result<Observations, JobResult> {
+        let removed = self.host.remove(PREPARED).and_then(|()| self.host.remove_all(DOWNLOADS));
+        removed.map_err(write_failure(DOWNLOADS))?;
+        let (mut needed, mut result) = (Vec::new(), PatchResult::default());
+        if patch.updates != OsUpdates::None {
+            let manager = self.package_manager()?;
+            if patch.canary {
+                patch.packages = texts(&Box::pin(manager.resolve(patch.updates)).await?);
+                result.packages.clone_from(&patch.packages);
+            } else {
+                Box::pin(manager.try_refresh()).await?;
+            }
+            needed = Box::pin(manager.download(&parse_packages(&patch)?)).await?;
+            let finding = Box::pin(reboot::finding(self.host, &self.kubeadm.reboot_cache)).await;
+            result.needs_reboot = finding.is_some_and(|finding| finding.check == REBOOT_REQUIRED);
+        }
+        let has_runtime = Box::pin(self.stage_replaced_runtime()).await?.is_some();
+        result.has_downloads = has_runtime || !needed.is_empty();
+        let files = if has_runtime { self.target.files.clone() } else { Vec::new() };
+        let prepared =
+            Target { files, patch: Some(Patch { packages: texts(&needed), ..patch }), ..self.target.clone() };
+        let save = || {
+            if needed.is_empty() { self.host.remove_all(DOWNLOADS) } else { self.host.sync_dirs(&[DOWNLOADS]) }?;
+            self.host.write_atomic(PREPARED, 0o600, &serde_json::to_vec(&prepared)?)
+        };
+        save().map_err(write_failure(PREPARED))?;
+        let summary = format!("downloaded {}", describe(needed.len(), has_runtime));
+        Ok(Observations { patch: Some(Box::new(result)), ..done(summary) })
+    }
+
+    async fn install_patch(&self, patch: &Patch) -> Result<Observations, JobResult> {
+        let (packages, has_runtime) = (parse_packages(patch)?, !self.target.files.is_empty());
+        let files = self.kubeadm.drift.files.lock().await;
+        Box::pin(self.recover_runtime()).await?;
+        if !packages.is_empty() && self.host.exists(DOWNLOADS) {
+            self.phase("packages");
+            Box::pin(self.package_manager()?.install(&packages)).await?;
+            // rpm and the packages' scripts do not flush their files.
+            let flushed = self.host.sync_dirs(&["/usr", "/etc", "/var/lib", "/boot", "/boot/efi"]);
+            let removed = || {
+                let installed = format!("{DOWNLOADS}.installed");
+                self.host.remove_all(&installed)?;
+                self.host.rename(DOWNLOADS, &installed)?;
+                self.host.remove_all(&installed)
+            };
+            flushed.and_then(|()| removed()).map_err(write_failure(DOWNLOADS))?;
+        }
+        if let Some(change) = Box::pin(self.stage_replaced_runtime()).await? {
+            self.phase("runtime");
+            Box::pin(self.install_runtime(&change)).await?;
+            // Otherwise it also holds the files of an upgrade.
+            if self.read_checkpoint("version").is_none() {
+                self.host.remove_all(STAGE).map_err(write_failure(STAGE))?;
+            }
+        }
+        drop(files);
+        let mut summary = format!("installed {}", describe(packages.len(), has_runtime));
+        let why = if patch.updates == OsUpdates::None { None } else { Box::pin(self.reboot_reason()).await? };
+        if let Some(why) = &why {
+            summary += &format!("; reason for the reboot: {why}");
+        } else {
+            self.phase("verify");
+            Box::pin(self.await_runtime()).await?;
+            self.await_heartbeat("the kubelet does not renew its Lease: see `journalctl -u kubelet`").await?;
+        }
+        let kernel = kernel::pending(self.host).unwrap_or_default();
+        let result = PatchResult { needs_reboot: why.is_some(), kernel, ..PatchResult::default() };
+        Ok(Observations { patch: Some(Box::new(result)), ..done(summary) })
+    }
+
+    /// Returns why the machine must reboot. Fails if its newest kernel does not boot, so that a retry does not
+    /// pass that kernel on to other machines.
+    async fn reboot_reason(&self) -> Result<Option<String>, JobResult> {
+        if let Some(finding) = kernel::failed_boot(self.host) {
+            return Err(failed(Cause::PreflightFailed, finding.message));
+        }
+        let reason = reboot::reason(self.host, &self.kubeadm.reboot_cache).await;
+        Ok(reason.or_else(|| services::outdated(self.host, services::Code::All)))
+    }
+}
