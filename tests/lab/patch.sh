@@ -23,7 +23,7 @@ NODES=(n1 n2 n3 n4 n5)
 
 # Its unpacking hangs on a machine that has /run/hang.
 tool() { # VERSION
-  maintainer_script preinst <<<'[ ! -e /run/hang ] || exec sleep 3600'
+  maintainer_script preinst <<<'[ ! -e /run/hang ] || exec sleep 1234'
   install -D -m 644 /dev/stdin "$WORK/tree/usr/share/lab-tool/version" <<<"$1"
   deb_package lab lab-tool "$1" "${@:2}"
 }
@@ -65,7 +65,7 @@ test_exact() {
   check_eventually 60 "n2 reports its pending updates" '[4,0]' pending n2
   before=$(boot_ids) start=$EPOCHREALTIME
   muster node patch "${NODES[@]}" --yes --no-wait
-  require 600 "dpkg is unpacking on n4" node exec n4 pgrep -fx 'sleep 3600'
+  require 600 "dpkg is unpacking on n4" node exec n4 pgrep -fx 'sleep 1234'
   check "n2 and n3 are patched, and n5 is not" "$(for name in n2 n3 n5; do installed $name lab-tool; done | xargs)" "2 2 1"
   rm "$WORK"/repository/pool/lab/{lab-*,containerd}_*.deb
   tool 3; library 3; publish lab
