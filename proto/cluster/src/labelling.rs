@@ -1,4 +1,4 @@
-//! A pool's labels and taints, and the patches that apply them to existing Nodes.
+//! A node's labels and taints, and the patches that apply them to existing Nodes.
 //!
 //! The NodeRestriction admission plugin limits the labels that a kubelet may set on its own Node.
 //! This module follows the same rules (kubernetes
@@ -9,21 +9,25 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{NodeName, Pool};
+use crate::{ClusterSpec, NamedNode, NodeName, Pool};
 
-/// The labels under `kubernetes.io` that a kubelet may set on its own Node.
-const WELL_KNOWN: [&str; 11] = [
+/// The labels under `kubernetes.io` that a kubelet may set on its own Node, besides [`RESET_BY_KUBELET`].
+const WELL_KNOWN: [&str; 5] = [
     "kubernetes.io/hostname",
+    "kubernetes.io/os",
+    "kubernetes.io/arch",
+    "beta.kubernetes.io/os",
+    "beta.kubernetes.io/arch",
+];
+/// The labels that a kubelet resets to the values of its `--node-labels` whenever it starts
+/// (`reconcileDefaultLabels` in kubernetes `pkg/kubelet/kubelet_node_status.go`), and that can change.
+const RESET_BY_KUBELET: [&str; 6] = [
     "topology.kubernetes.io/zone",
     "topology.kubernetes.io/region",
     "failure-domain.beta.kubernetes.io/zone",
     "failure-domain.beta.kubernetes.io/region",
     "beta.kubernetes.io/instance-type",
     "node.kubernetes.io/instance-type",
-    "kubernetes.io/os",
-    "kubernetes.io/arch",
-    "beta.kubernetes.io/os",
-    "beta.kubernetes.io/arch",
 ];
 const KUBELETS_NAMESPACES: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 const KUBERNETES_NAMESPACES: [&str; 2] = ["kubernetes.io", "k8s.io"];
@@ -39,7 +43,15 @@ pub fn kubelet_may_set(key: &str) -> bool {
     let is_in = |of: &str| namespace == of || namespace.ends_with(&format!(".{of}"));
     !KUBERNETES_NAMESPACES.iter().any(|of| is_in(of))
         || WELL_KNOWN.contains(&key)
+        || RESET_BY_KUBELET.contains(&key)
         || KUBELETS_NAMESPACES.iter().any(|of| is_in(of))
+}
+
+/// Returns whether the leader sets this label on the Nodes that Muster manages, because a kubelet may
+/// not, or would undo a later change.
+#[must_use]
+pub fn is_set_by_leader(key: &str) -> bool {
+    !kubelet_may_set(key) || RESET_BY_KUBELET.contains(&key)
 }
 
 /// The labels and taints that Muster applies to a Node.
@@ -53,16 +65,26 @@ pub struct Labelling {
 }
 
 impl Labelling {
-    /// Returns all labels and taints of `pool`.
-    pub fn of(pool: &Pool) -> Self {
-        Self { labels: pool.labels.clone(), taints: pool.taints.clone() }
+    /// Returns all labels and taints of a node in `pool`. `named` is its entry in the cluster file.
+    pub fn of(pool: &Pool, named: Option<&NamedNode>) -> Self {
+        let mut labels = pool.labels.clone();
+        labels.extend(named.into_iter().flat_map(|node| node.labels.clone()));
+        Self { labels, taints: pool.taints.clone() }
     }
 
-    /// Returns the labels and taints that a kubelet in `pool` sets when it registers its Node.
-    pub fn at_registration(pool: &Pool) -> Self {
-        let mut own = Self::of(pool);
-        own.labels.retain(|key, _| kubelet_may_set(key));
-        own
+    /// Returns the part that the kubelet of a managed node sets when it registers its Node.
+    #[must_use]
+    pub fn at_registration(mut self) -> Self {
+        self.labels.retain(|key, _| !is_set_by_leader(key));
+        self
+    }
+}
+
+impl ClusterSpec {
+    /// Returns all labels and taints of the node `name` while it is in `pool`. This scans the named nodes.
+    #[must_use]
+    pub fn labelling(&self, pool: &Pool, name: &NodeName) -> Labelling {
+        Labelling::of(pool, self.named_node(name).map(|(_, node)| node))
     }
 }
 
@@ -171,6 +193,17 @@ mod tests {
         let node =
             json!({ "metadata": { "labels": { CONTROL_PLANE_ROLE_KEY: "" } }, "spec": { "taints": [taint(&text)] } });
         assert_eq!(relabel.patch(&node), None);
+    }
+
+    #[test]
+    fn node_labels_override_those_of_the_pool_and_the_zone_is_left_to_the_leader() {
+        let labels = json!({ "rack": "1", "team": "a", "topology.kubernetes.io/zone": "z" });
+        let nodes = json!([{ "name": "w1", "labels": { "rack": "2" } }]);
+        let spec = json!({ "pools": [{ "name": "w", "role": "worker", "labels": labels, "nodes": nodes }] });
+        let spec: ClusterSpec = serde_json::from_value(spec).unwrap();
+        let of = |name| spec.labelling(&spec.pools[0], &NodeName::parse(name).unwrap());
+        assert_eq!(json!(of("w2").labels), labels);
+        assert_eq!(json!(of("w1").at_registration().labels), json!({ "rack": "2", "team": "a" }));
     }
 
     #[test]

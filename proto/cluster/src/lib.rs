@@ -113,6 +113,10 @@ pub struct ClusterSpec {
     /// reboots may start. If empty, they may start at any time.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Vec<String>,
+    /// The key of the label that names a node's rack or zone. Muster maintains only the nodes with one
+    /// value of it at a time. If empty, only the pools' `maxUnavailable` applies.
+    #[serde(skip_serializing_if = "is_default")]
+    pub maintenance_domain: String,
     /// The add-ons, such as the network plugin, in the order in which they are applied. If absent, the
     /// stored ones are kept.
     // Specs are stored unencrypted, so the CLI sends the add-ons to the server separately.
@@ -193,7 +197,8 @@ pub struct Pool {
     /// generated from the pool name and node ID.
     #[serde(default, skip_serializing_if = "is_default")]
     pub names: String,
-    /// The nodes that are declared by name.
+    /// The nodes that are declared by name. A rollout moves a node that has joined another pool of the
+    /// same role into this one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub nodes: Vec<NamedNode>,
     /// Whether a worker that has no disk and no TPM may store its device key in firmware variables.
@@ -242,6 +247,10 @@ pub struct Pool {
     /// The host settings that the pool's machines have in addition to the cluster's.
     #[serde(default, skip_serializing_if = "is_default")]
     pub host: Box<host::HostSettings>,
+    /// The CIDRs from which a joining node takes its address of each IP family, in order of preference.
+    /// A node's own `address` takes precedence. Without a CIDR, a family uses its default route.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub node_subnets: Vec<String>,
 }
 
 /// A node that is declared by name in the cluster file.
@@ -263,6 +272,9 @@ pub struct NamedNode {
     /// The host settings that the machine has in addition to its pool's.
     #[serde(default, skip_serializing_if = "is_default")]
     pub host: Box<host::HostSettings>,
+    /// The labels of the Node, which add to and override those of its pool.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub labels: BTreeMap<String, String>,
 }
 
 /// User-supplied fields that are merged into the generated kubeadm configuration. Each is a JSON
@@ -435,6 +447,7 @@ impl Pool {
             health_gate: maintenance::gates::HealthGate::default(),
             kubelet: Value::Null,
             host: Box::default(),
+            node_subnets: Vec::new(),
         }
     }
 }
@@ -449,6 +462,7 @@ impl NamedNode {
             provider_id: String::new(),
             selector: Selector::default(),
             host: Box::default(),
+            labels: BTreeMap::new(),
         }
     }
 

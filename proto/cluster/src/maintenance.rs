@@ -116,6 +116,11 @@ impl ClusterSpec {
             let problem = "must be like '22:00-04:00' (UTC), 'Sat,Sun 00:00-24:00' or 'Mon-Fri 02:00-05:00 +01:00'";
             faults.add(&format!("spec.maintenance[{at}]"), problem);
         }
+        let domain = &self.maintenance_domain;
+        if !domain.is_empty() && !crate::names::is_label_key(domain) {
+            let problem = format!("{domain:?} is not the key of a label: write it like topology.kubernetes.io/zone");
+            faults.add("spec.maintenanceDomain", problem);
+        }
         for (at, pool) in self.pools.iter().enumerate() {
             pool.health_gate.check(&format!("spec.pools[{at}].healthGate"), faults);
             if pool.role == Role::ControlPlane && pool.max_failed != 0 {

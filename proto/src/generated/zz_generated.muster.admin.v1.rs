@@ -1410,6 +1410,22 @@ pub struct Cluster {
     /// Changes of the status do not affect it.
     #[prost(string, tag = "171")]
     pub resource_version: ::prost::alloc::string::String,
+    /// Set if one maintenance domain holds a majority of several etcd members.
+    #[prost(message, optional, tag = "180")]
+    pub etcd_majority: ::core::option::Option<EtcdMajority>,
+}
+/// The etcd members that share a maintenance domain, and that etcd cannot lose.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EtcdMajority {
+    /// The domain's label, as KEY=VALUE.
+    #[prost(string, tag = "1")]
+    pub domain: ::prost::alloc::string::String,
+    /// The names of the members' nodes, sorted.
+    #[prost(string, repeated, tag = "2")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The number of all voting members.
+    #[prost(uint32, tag = "3")]
+    pub voters: u32,
 }
 /// The certificates of one control plane node, as last reported by its agent.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -9658,6 +9674,8 @@ pub mod problem {
         SnapshotOld = 320,
         /// A cluster's PKI keys differed from Muster's copies at the time of its latest etcd snapshot.
         StalePki = 330,
+        /// One maintenance domain holds a majority of a cluster's etcd members.
+        EtcdInOneDomain = 335,
         /// A machine or server is waiting for approval.
         Approval = 340,
         /// A machine already runs a Node of its cluster and is waiting for adoption.
@@ -9713,6 +9731,7 @@ pub mod problem {
                 Self::BackupSettingsMismatch => "BackupSettingsMismatch",
                 Self::SnapshotOld => "SnapshotOld",
                 Self::StalePki => "StalePki",
+                Self::EtcdInOneDomain => "EtcdInOneDomain",
                 Self::Approval => "Approval",
                 Self::Adoption => "Adoption",
                 Self::Rejoining => "Rejoining",
@@ -9759,6 +9778,7 @@ pub mod problem {
                 "BackupSettingsMismatch" => Some(Self::BackupSettingsMismatch),
                 "SnapshotOld" => Some(Self::SnapshotOld),
                 "StalePki" => Some(Self::StalePki),
+                "EtcdInOneDomain" => Some(Self::EtcdInOneDomain),
                 "Approval" => Some(Self::Approval),
                 "Adoption" => Some(Self::Adoption),
                 "Rejoining" => Some(Self::Rejoining),

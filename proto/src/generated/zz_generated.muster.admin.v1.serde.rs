@@ -3710,6 +3710,9 @@ impl serde::Serialize for Cluster {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cluster", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -3815,6 +3818,9 @@ impl serde::Serialize for Cluster {
         if true {
             struct_ser.serialize_field("resourceVersion", &self.resource_version)?;
         }
+        if let Some(v) = self.etcd_majority.as_ref() {
+            struct_ser.serialize_field("etcdMajority", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -3877,6 +3883,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "restore",
             "resource_version",
             "resourceVersion",
+            "etcd_majority",
+            "etcdMajority",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -3915,6 +3923,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Configuration,
             Restore,
             ResourceVersion,
+            EtcdMajority,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -3970,6 +3979,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "configuration" => Ok(GeneratedField::Configuration),
                             "restore" => Ok(GeneratedField::Restore),
                             "resourceVersion" | "resource_version" => Ok(GeneratedField::ResourceVersion),
+                            "etcdMajority" | "etcd_majority" => Ok(GeneratedField::EtcdMajority),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4023,6 +4033,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut configuration__ = None;
                 let mut restore__ = None;
                 let mut resource_version__ = None;
+                let mut etcd_majority__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -4245,6 +4256,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             resource_version__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::EtcdMajority => {
+                            if etcd_majority__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("etcdMajority"));
+                            }
+                            etcd_majority__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(Cluster {
@@ -4282,6 +4299,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     configuration: configuration__,
                     restore: restore__,
                     resource_version: resource_version__.unwrap_or_default(),
+                    etcd_majority: etcd_majority__,
                 })
             }
         }
@@ -8259,6 +8277,133 @@ impl<'de> serde::Deserialize<'de> for Etcd {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.Etcd", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for EtcdMajority {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.EtcdMajority", len)?;
+        if true {
+            struct_ser.serialize_field("domain", &self.domain)?;
+        }
+        if true {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        if true {
+            struct_ser.serialize_field("voters", &self.voters)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for EtcdMajority {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "domain",
+            "nodes",
+            "voters",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Domain,
+            Nodes,
+            Voters,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "domain" => Ok(GeneratedField::Domain),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            "voters" => Ok(GeneratedField::Voters),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = EtcdMajority;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.EtcdMajority")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<EtcdMajority, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut domain__ = None;
+                let mut nodes__ = None;
+                let mut voters__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Domain => {
+                            if domain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("domain"));
+                            }
+                            domain__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Voters => {
+                            if voters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("voters"));
+                            }
+                            voters__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(EtcdMajority {
+                    domain: domain__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                    voters: voters__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.EtcdMajority", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for EtcdMember {
@@ -18249,6 +18394,7 @@ impl serde::Serialize for problem::Kind {
             Self::BackupSettingsMismatch => "BackupSettingsMismatch",
             Self::SnapshotOld => "SnapshotOld",
             Self::StalePki => "StalePki",
+            Self::EtcdInOneDomain => "EtcdInOneDomain",
             Self::Approval => "Approval",
             Self::Adoption => "Adoption",
             Self::Rejoining => "Rejoining",
@@ -18301,6 +18447,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "BackupSettingsMismatch",
             "SnapshotOld",
             "StalePki",
+            "EtcdInOneDomain",
             "Approval",
             "Adoption",
             "Rejoining",
@@ -18382,6 +18529,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "BackupSettingsMismatch" => Ok(problem::Kind::BackupSettingsMismatch),
                     "SnapshotOld" => Ok(problem::Kind::SnapshotOld),
                     "StalePki" => Ok(problem::Kind::StalePki),
+                    "EtcdInOneDomain" => Ok(problem::Kind::EtcdInOneDomain),
                     "Approval" => Ok(problem::Kind::Approval),
                     "Adoption" => Ok(problem::Kind::Adoption),
                     "Rejoining" => Ok(problem::Kind::Rejoining),

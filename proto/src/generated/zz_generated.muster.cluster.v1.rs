@@ -40,6 +40,10 @@ pub struct ClusterSpec {
     /// The settings of every machine's operating system and container runtime.
     #[prost(message, optional, tag = "11")]
     pub host: ::core::option::Option<HostSettings>,
+    /// The key of the label that names a node's rack or zone. Muster maintains only the nodes with one
+    /// value of it at a time. If empty, only the pools' `maxUnavailable` applies.
+    #[prost(string, tag = "12")]
+    pub maintenance_domain: ::prost::alloc::string::String,
 }
 /// An add-on in a cluster file. Paths are relative to that file.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -281,6 +285,12 @@ pub struct NamedNode {
     /// The host settings that the machine has in addition to its pool's.
     #[prost(message, optional, tag = "5")]
     pub host: ::core::option::Option<HostSettings>,
+    /// The labels of the Node, which add to and override those of its pool.
+    #[prost(btree_map = "string, string", tag = "6")]
+    pub labels: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
 }
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).
@@ -359,7 +369,8 @@ pub struct Pool {
     /// generated from the pool name and node ID.
     #[prost(string, tag = "13")]
     pub names: ::prost::alloc::string::String,
-    /// The nodes that are declared by name.
+    /// The nodes that are declared by name. A rollout moves a node that has joined another pool of the
+    /// same role into this one.
     #[prost(message, repeated, tag = "14")]
     pub nodes: ::prost::alloc::vec::Vec<NamedNode>,
     /// The source of each Node's `providerID`.
@@ -395,6 +406,10 @@ pub struct Pool {
     /// One of: none, security, all.
     #[prost(string, tag = "23")]
     pub os_updates: ::prost::alloc::string::String,
+    /// The CIDRs from which a joining node takes its address of each IP family, in order of preference.
+    /// A node's own `address` takes precedence. Without a CIDR, a family uses its default route.
+    #[prost(string, repeated, tag = "24")]
+    pub node_subnets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The settings of one container registry.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

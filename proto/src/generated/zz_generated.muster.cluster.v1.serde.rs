@@ -215,6 +215,9 @@ impl serde::Serialize for ClusterSpec {
         if self.host.is_some() {
             len += 1;
         }
+        if !self.maintenance_domain.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.ClusterSpec", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -249,6 +252,9 @@ impl serde::Serialize for ClusterSpec {
         if let Some(v) = self.host.as_ref() {
             struct_ser.serialize_field("host", v)?;
         }
+        if !self.maintenance_domain.is_empty() {
+            struct_ser.serialize_field("maintenanceDomain", &self.maintenance_domain)?;
+        }
         struct_ser.end()
     }
 }
@@ -272,6 +278,8 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             "pools",
             "addons",
             "host",
+            "maintenance_domain",
+            "maintenanceDomain",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -287,6 +295,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
             Pools,
             Addons,
             Host,
+            MaintenanceDomain,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -319,6 +328,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             "pools" => Ok(GeneratedField::Pools),
                             "addons" => Ok(GeneratedField::Addons),
                             "host" => Ok(GeneratedField::Host),
+                            "maintenanceDomain" | "maintenance_domain" => Ok(GeneratedField::MaintenanceDomain),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -349,6 +359,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                 let mut pools__ = None;
                 let mut addons__ = None;
                 let mut host__ = None;
+                let mut maintenance_domain__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -417,6 +428,12 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                             }
                             host__ = map_.next_value()?;
                         }
+                        GeneratedField::MaintenanceDomain => {
+                            if maintenance_domain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("maintenanceDomain"));
+                            }
+                            maintenance_domain__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterSpec {
@@ -431,6 +448,7 @@ impl<'de> serde::Deserialize<'de> for ClusterSpec {
                     pools: pools__.unwrap_or_default(),
                     addons: addons__.unwrap_or_default(),
                     host: host__,
+                    maintenance_domain: maintenance_domain__.unwrap_or_default(),
                 })
             }
         }
@@ -1981,6 +1999,9 @@ impl serde::Serialize for NamedNode {
         if self.host.is_some() {
             len += 1;
         }
+        if !self.labels.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.NamedNode", len)?;
         if !self.address.is_empty() {
             struct_ser.serialize_field("address", &self.address)?;
@@ -1996,6 +2017,9 @@ impl serde::Serialize for NamedNode {
         }
         if let Some(v) = self.host.as_ref() {
             struct_ser.serialize_field("host", v)?;
+        }
+        if !self.labels.is_empty() {
+            struct_ser.serialize_field("labels", &self.labels)?;
         }
         struct_ser.end()
     }
@@ -2013,6 +2037,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             "provider_id",
             "providerID",
             "host",
+            "labels",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2022,6 +2047,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             Name,
             ProviderId,
             Host,
+            Labels,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2048,6 +2074,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                             "name" => Ok(GeneratedField::Name),
                             "providerID" | "provider_id" => Ok(GeneratedField::ProviderId),
                             "host" => Ok(GeneratedField::Host),
+                            "labels" => Ok(GeneratedField::Labels),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2072,6 +2099,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                 let mut name__ = None;
                 let mut provider_id__ = None;
                 let mut host__ = None;
+                let mut labels__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Address => {
@@ -2104,6 +2132,14 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                             }
                             host__ = map_.next_value()?;
                         }
+                        GeneratedField::Labels => {
+                            if labels__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("labels"));
+                            }
+                            labels__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
+                        }
                     }
                 }
                 Ok(NamedNode {
@@ -2112,6 +2148,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                     name: name__.unwrap_or_default(),
                     provider_id: provider_id__.unwrap_or_default(),
                     host: host__,
+                    labels: labels__.unwrap_or_default(),
                 })
             }
         }
@@ -2412,6 +2449,9 @@ impl serde::Serialize for Pool {
         if !self.os_updates.is_empty() {
             len += 1;
         }
+        if !self.node_subnets.is_empty() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Pool", len)?;
         if let Some(v) = self.admission.as_ref() {
             struct_ser.serialize_field("admission", v)?;
@@ -2482,6 +2522,9 @@ impl serde::Serialize for Pool {
         if !self.os_updates.is_empty() {
             struct_ser.serialize_field("osUpdates", &self.os_updates)?;
         }
+        if !self.node_subnets.is_empty() {
+            struct_ser.serialize_field("nodeSubnets", &self.node_subnets)?;
+        }
         struct_ser.end()
     }
 }
@@ -2522,6 +2565,8 @@ impl<'de> serde::Deserialize<'de> for Pool {
             "host",
             "os_updates",
             "osUpdates",
+            "node_subnets",
+            "nodeSubnets",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2549,6 +2594,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
             MaxFailed,
             Host,
             OsUpdates,
+            NodeSubnets,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2593,6 +2639,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             "maxFailed" | "max_failed" => Ok(GeneratedField::MaxFailed),
                             "host" => Ok(GeneratedField::Host),
                             "osUpdates" | "os_updates" => Ok(GeneratedField::OsUpdates),
+                            "nodeSubnets" | "node_subnets" => Ok(GeneratedField::NodeSubnets),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2635,6 +2682,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                 let mut max_failed__ = None;
                 let mut host__ = None;
                 let mut os_updates__ = None;
+                let mut node_subnets__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Admission => {
@@ -2781,6 +2829,12 @@ impl<'de> serde::Deserialize<'de> for Pool {
                             }
                             os_updates__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::NodeSubnets => {
+                            if node_subnets__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeSubnets"));
+                            }
+                            node_subnets__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Pool {
@@ -2807,6 +2861,7 @@ impl<'de> serde::Deserialize<'de> for Pool {
                     max_failed: max_failed__.unwrap_or_default(),
                     host: host__,
                     os_updates: os_updates__.unwrap_or_default(),
+                    node_subnets: node_subnets__.unwrap_or_default(),
                 })
             }
         }

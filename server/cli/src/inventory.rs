@@ -94,8 +94,8 @@ fn pool_for<'a>(spec: &'a ClusterSpec, roles: &[String]) -> Option<&'a Pool> {
     named.find(|pool| !is_control || pool.role == role).or(only)
 }
 
-/// Adds the inventory's machines to the node lists of the pools in `spec`. Replaces any existing
-/// node with the same name. If `rename` is set, also replaces any node that has the same hardware
+/// Adds the inventory's machines to the node lists of the pools in `spec`. Updates any existing
+/// node with the same name, which keeps its other labels. If `rename` is set, replaces any node that has the same hardware
 /// identifiers but a different name.
 ///
 /// # Errors
@@ -138,7 +138,10 @@ pub fn add_named_nodes(spec: &mut ClusterSpec, inventory: Inventory, rename: boo
         let pool =
             pool.ok_or_else(|| format!("{location}: the cluster has no pool {wanted:?}; the pools are {all}"))?;
         match pool.nodes.iter_mut().find(|known| known.name == node.name) {
-            Some(known) => *known = node,
+            Some(known) => {
+                (known.address, known.provider_id, known.selector) = (node.address, node.provider_id, node.selector);
+                known.labels.extend(node.labels);
+            }
             None => pool.nodes.push(node),
         }
     }
@@ -172,6 +175,16 @@ mod tests {
     }
 
     #[test]
+    fn location_and_label_columns_become_node_labels() {
+        let mut spec = named("name,serial,Rack,zone,nodeLabel.example.com/GPU\nn1,S1,Row 2 / A7,0,h100\n").unwrap();
+        add_named_nodes(&mut spec, read("name,serial,zone,rack\nn1,S1,east,\n").unwrap(), false).unwrap();
+        assert_eq!(
+            serde_json::json!(spec.pools[1].nodes[0].labels),
+            serde_json::json!({ "rack": "Row-2-A7", "topology.kubernetes.io/zone": "east", "example.com/GPU": "h100" })
+        );
+    }
+
+    #[test]
     fn spreadsheet_exports_parse_like_plain_csv() {
         let plain = named("name,mac\nn1,52:54:00:ab:00:01\n").unwrap();
         for text in [
@@ -198,7 +211,8 @@ mod tests {
             ("name,mac\n", "no machine"),
             ("name,mac\n,52:54:00:00:00:01\n", "line 2: missing node name"),
             ("name,mac\nn1,\n", "no hardware identifier for n1"),
-            ("name,rack\nn1,7\n", "rename it accordingly: rack"),
+            ("name,row\nn1,7\n", "rename it accordingly: row"),
+            ("name,serial,nodeLabel.gpu\nn1,S1,a b\n", "line 2: column nodeLabel.gpu: "),
             ("name,pool,mac\nn1,gpu,52:54:00:00:00:01\n", "no pool \"gpu\"; the pools are cp, w"),
             ("name,mac\nn1\n", "line"),
             ("name,serial\nn1,S1\nn1,S2\n", "line 3: the name n1 is also used in line 2"),

@@ -1,5 +1,7 @@
 //! Validates a cluster spec against kubeadm and Kubernetes rules before any machine is provisioned.
 
+use std::collections::BTreeMap;
+
 use muster_cluster::{
     Certificates, ClusterSpec, KubeadmFields, Pool, Role,
     check::{Fault, Faults},
@@ -96,14 +98,22 @@ fn check_pool_kubelet(version: &KubernetesVersion, pool: &Pool, field: &str, fau
     }
 }
 
-fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults) {
-    for (key, value) in &pool.labels {
+fn check_labels(labels: &BTreeMap<String, String>, field: &str, faults: &mut Faults) {
+    for (key, value) in labels {
         // Labels are joined with commas on the kubelet's command line, so an invalid one could
         // inject others.
         if !names::is_label_key(key) || !names::is_label_value(value) {
-            faults.add(&format!("{field}.labels"), format!("{key:?}: {value:?} is not a valid Kubernetes label"));
+            faults.add(field, format!("{key:?}: {value:?} is not a valid Kubernetes label"));
         }
     }
+}
+
+fn check_pool(spec: &ClusterSpec, pool: &Pool, field: &str, faults: &mut Faults) {
+    check_labels(&pool.labels, &format!("{field}.labels"), faults);
+    for (at, node) in pool.nodes.iter().enumerate().filter(|(_, node)| !node.labels.is_empty()) {
+        check_labels(&node.labels, &format!("{field}.nodes[{at}].labels"), faults);
+    }
+    crate::node_addresses::check(pool, field, faults);
     let needs_files = pool.role == Role::ControlPlane && external_etcd_files(&spec.kubeadm).is_some();
     if needs_files && pool.certificates == Certificates::Secret {
         let problem = "must be direct: with external etcd, kubeadm-certs would have to hold the etcd client files, which \

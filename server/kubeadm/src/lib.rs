@@ -50,6 +50,7 @@ pub mod join_command;
 pub mod jws;
 pub mod kubeadm_file;
 pub mod live_document;
+pub mod node_addresses;
 mod node_specific_flags;
 pub mod pin;
 pub mod rbac;

@@ -160,6 +160,18 @@ pub fn immutable_changes(old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn F
     changes
 }
 
+/// Returns a kubelet field that keeps a node with `role` from moving between pools, given the
+/// [`kubelet_fields`](crate::cluster_spec::kubelet_fields) of both.
+#[must_use]
+pub fn immutable_kubelet_difference(role: Role, old: &Value, new: &Value) -> Option<&'static str> {
+    IMMUTABLE_KUBELET_FIELDS.into_iter().find(|field| {
+        let [old, new] = [old, new].map(|fields| fields[field].as_str().unwrap_or("(none)"));
+        old != new
+            && (role, *field) != (Role::Worker, "staticPodPath")
+            && kubelet_effect(field, &format!("{old} → {new}")) == Effect::Immutable
+    })
+}
+
 /// Checks that the API server still accepts the ServiceAccount tokens that Pods hold.
 ///
 /// A token names the first `--service-account-issuer` and all `--api-audiences`, which default to
@@ -292,6 +304,14 @@ mod tests {
         };
         assert_eq!(effects(pools("new")), [Effect::Immediate]);
         assert_eq!(effects(pools("big")), [Effect::Immutable]);
+    }
+
+    #[test]
+    fn node_cannot_move_to_a_pool_with_another_cgroup_driver() {
+        let difference = |role, new| immutable_kubelet_difference(role, &Value::Null, &new);
+        assert_eq!(difference(Role::Worker, json!({ "cgroupDriver": "cgroupfs" })), Some("cgroupDriver"));
+        assert_eq!(difference(Role::Worker, json!({ "cgroupDriver": "systemd", "staticPodPath": "/a" })), None);
+        assert_eq!(difference(Role::ControlPlane, json!({ "staticPodPath": "/a" })), Some("staticPodPath"));
     }
 
     #[test]

@@ -6,16 +6,17 @@ use muster_kubeadm::{
     config::{certificate_lifetime, external_etcd_files},
     cross_field_validation,
     endpoint::Endpoint,
+    node_addresses::AddressSelector,
     subnets,
     version::KubernetesVersion,
 };
 use muster_secrets::pki::file;
 use muster_state::{
     ClusterId, State,
-    record::{Cluster, ClusterSpec, Discovery, Pool},
+    record::{Cluster, ClusterSpec, Discovery, Node, Pool},
 };
 
-use crate::context::OperationError;
+use crate::{context::OperationError, maintenance::rollout_plan::format_names};
 use muster_kubeadm::controller_rbac;
 
 /// Validates a cluster spec, then fills in defaults and normalises the endpoint.
@@ -81,8 +82,36 @@ pub fn value_warnings(state: &State, spec: &ClusterSpec, id: Option<&ClusterId>)
         )
     }));
     warnings.extend(subnets::node_cidr_shortage(spec, own().count()));
+    warnings.extend(topology_warnings(spec, own()));
     warnings.extend(cross_field_validation::address_overlap_warning(spec, machines.chain(servers)));
     warnings
+}
+
+/// Returns warnings about the `nodes` that lack the label of the `maintenanceDomain`, or an address for
+/// a dual-stack Node.
+fn topology_warnings<'a>(spec: &ClusterSpec, nodes: impl Iterator<Item = &'a Node>) -> Vec<String> {
+    let (key, selector) = (&spec.maintenance_domain, AddressSelector::new(spec));
+    if key.is_empty() && selector.families.len() < 2 {
+        return Vec::new();
+    }
+    let (named, mut unlabelled, mut single_stack) = (spec.nodes_by_name(), Vec::new(), Vec::new());
+    for (node, place) in nodes.filter_map(|node| Some((node, node.placement()?))) {
+        let (Some(pool), entry) = (spec.pool(&place.pool), named.get(&place.name).map(|(_, it)| it)) else { continue };
+        if !(key.is_empty() || pool.labels.contains_key(key) || entry.is_some_and(|it| it.labels.contains_key(key))) {
+            unlabelled.push(node.label());
+        }
+        let lacks_family = |found: Vec<_>| selector.families.len() > 1 && found.len() < 2;
+        if entry.is_none_or(|it| it.address.is_empty())
+            && selector.select(pool, &node.facts.addresses).is_ok_and(lacks_family)
+        {
+            single_stack.push(node.label());
+        }
+    }
+    let unlabelled = format_names(unlabelled.into_iter())
+        .map(|names| format!("nodes without the label {key} in the cluster file are each maintained alone: {names}"));
+    let single_stack = format_names(single_stack.into_iter())
+        .map(|names| format!("machines without an address of each IP family become single-stack Nodes: {names}"));
+    unlabelled.into_iter().chain(single_stack).collect()
 }
 
 /// Returns warnings about a cluster, for example that a CA certificate expires soon or that the

@@ -4,7 +4,9 @@ pub mod condition;
 pub mod etcd;
 
 use muster_kubeadm::cross_field_validation::check_node_name;
-use muster_proto::admin::v1::{CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec};
+use muster_proto::admin::v1::{
+    CertificateExpiry, Cluster as Wire, ClusterCredentials, ClusterSpec as WireSpec, EtcdMajority,
+};
 use muster_proto::cluster::v1::Kubernetes as WireKubernetes;
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::{
@@ -115,6 +117,11 @@ fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
             None => String::new(),
         },
         etcd: cluster.etcd.as_ref().map(etcd::render),
+        etcd_majority: state.etcd_majority(cluster).map(|majority| EtcdMajority {
+            domain: format!("{}={}", cluster.spec.maintenance_domain, majority.domain),
+            nodes: majority.nodes,
+            voters: count(majority.voters),
+        }),
         credentials: cluster.credentials.as_ref().map(credentials),
         needs_muster_for_renewals: cluster.needs_muster_for_renewals(),
         renewals_restored: false,

@@ -129,9 +129,9 @@ fn records(server: &Server, id: &NodeId, job: &JobId) -> anyhow::Result<Records>
 }
 
 impl Records {
+    /// Returns the pool whose settings the node gets.
     fn pool(&self) -> anyhow::Result<&Pool> {
-        let name = &self.placement.pool;
-        self.cluster.spec.pool(name).ok_or_else(|| anyhow!("pool {name} no longer exists"))
+        self.cluster.target_pool(&self.node).ok_or_else(|| anyhow!("pool {} no longer exists", self.placement.pool))
     }
 
     fn version(&self) -> anyhow::Result<KubernetesVersion> {

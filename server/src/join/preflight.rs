@@ -13,7 +13,7 @@ use muster_state::{
     record::{Cluster, ClusterSpec, Node},
 };
 
-use super::requirements;
+use super::{payload::NodeSettings, requirements};
 use crate::maintenance::cluster_version::FIELD;
 
 /// The `ignorePreflightErrors` name that disables the checks in [`address_problem`].
@@ -52,6 +52,14 @@ pub fn problem(spec: &ClusterSpec, report: &Preflight) -> String {
 pub fn address_problem<'a>(cluster: &Cluster, node: &Node, attached: impl Iterator<Item = &'a Node>) -> Option<String> {
     // A simulated machine may have fake addresses.
     let placement = node.placement().filter(|_| !node.simulated && !node.has_joined())?;
+    let (spec, pool) = (&cluster.spec, cluster.pool_of(node));
+    if let Some(family) = (NodeSettings { spec, pool, name: &placement.name, machine: Some(node) }).missing_family() {
+        return Some(format!(
+            "it has no {family} address in the nodeSubnets of pool {}: give it one and restart its agent, or change \
+             them in the cluster file",
+            placement.pool
+        ));
+    }
     let required = requirements::for_node(cluster, node, placement);
     if required.ignores(ADDRESS_CHECK) {
         return None;

@@ -43,9 +43,8 @@ pub(super) fn with_peers(state: &State, cluster: &Cluster, node: &Node, placemen
     if !required.etcd_dir.is_empty() {
         let is_peer = |other: &&Node| other.is_control_plane() && other.has_joined() && other.id != node.id;
         let addresses = state.nodes_of(&cluster.id).filter(is_peer).filter_map(|other| {
-            let settings =
-                NodeSettings { spec: &cluster.spec, pool: None, name: &other.placement()?.name, machine: Some(other) };
-            settings.local_api().advertise_address
+            let (pool, name) = (cluster.pool_of(other), &other.placement()?.name);
+            NodeSettings { spec: &cluster.spec, pool, name, machine: Some(other) }.local_api().advertise_address
         });
         let ports = addresses.flat_map(|address| ETCD_PORTS.map(|port| SocketAddr::new(address, port).to_string()));
         // The first control plane's etcd manifest names no other member that a reset could ask.

@@ -16,7 +16,7 @@ use kube::{
     Api, Client, ResourceExt as _,
     api::{Patch, PatchParams},
 };
-use muster_cluster::labelling::kubelet_may_set;
+use muster_cluster::labelling::is_set_by_leader;
 use muster_state::{
     ClusterId, NodeId, NodeName,
     command::{ObserveNodes, RecordDriftCheck, RecordLabels},
@@ -114,8 +114,8 @@ pub(super) struct NodeWatch<'a> {
     cache: &'a Mutex<NodeCache>,
     /// The Nodes received so far while a list is in progress.
     listing: Option<Nodes>,
-    /// The labels that Muster must add to each Node: those of its pool that the Node lacks, and
-    /// that a kubelet is not allowed to set.
+    /// The labels that Muster must add to each Node: those of the cluster file that the Node lacks,
+    /// and that its kubelet does not set.
     missing_labels: BTreeMap<String, BTreeMap<String, String>>,
 }
 
@@ -155,7 +155,7 @@ impl<'a> NodeWatch<'a> {
             match event {
                 Event::Init => self.listing = Some(Nodes::new()),
                 Event::InitApply(node) => {
-                    self.missing_labels.extend(missing_pool_labels(store, cluster, &node));
+                    self.missing_labels.extend(missing_labels(store, cluster, &node));
                     self.listing.get_or_insert_default().extend([cached(&node)]);
                 }
                 Event::InitDone => {
@@ -166,7 +166,7 @@ impl<'a> NodeWatch<'a> {
                     listed.cancel();
                 }
                 Event::Apply(node) => {
-                    self.missing_labels.extend(missing_pool_labels(store, cluster, &node));
+                    self.missing_labels.extend(missing_labels(store, cluster, &node));
                     self.cache.lock().nodes.extend([cached(&node)]);
                     if self.cache.lock().nodes.len() > LISTED_MAX {
                         return Err(too_many_objects(api.resource_url()));
@@ -212,23 +212,19 @@ pub(super) fn cached(node: &Node) -> (String, CachedNode) {
     (limits::clip_to(&node.name_any(), limits::CLAIM_MAX), cached)
 }
 
-/// Returns the labels that Muster must add to this Node: those of its pool that the Node lacks, and
-/// that a kubelet is not allowed to set.
-fn missing_pool_labels(
-    store: &StateStore,
-    cluster: &ClusterId,
-    node: &Node,
-) -> Option<(String, BTreeMap<String, String>)> {
+/// Returns the labels that Muster must add to this Node: those of the cluster file that the Node
+/// lacks, and that its kubelet does not set.
+fn missing_labels(store: &StateStore, cluster: &ClusterId, node: &Node) -> Option<(String, BTreeMap<String, String>)> {
     let name = name(node)?;
     let wanted = store.read(|state| {
         // Until Muster's node starts to join or is adopted, the Node with this name may be another
         // machine.
         let owns_node = |it: &&Record| it.has_joined() || it.steps.iter().any(|step| step.kind.is_join_call());
         let record = state.node_named(cluster, &name).filter(owns_node)?;
-        Some(state.clusters.get(cluster)?.spec.pool(&record.placement()?.pool)?.labels.clone())
+        Some(state.clusters.get(cluster)?.labelling_of(record)?.labels)
     })?;
     let is_set = |key: &str, value: &str| node.labels().get(key).is_some_and(|is| is == value);
-    let missing = wanted.into_iter().filter(|(key, value)| !kubelet_may_set(key) && !is_set(key, value));
+    let missing = wanted.into_iter().filter(|(key, value)| is_set_by_leader(key) && !is_set(key, value));
     let missing: BTreeMap<String, String> = missing.collect();
     (!missing.is_empty()).then(|| (node.name_any(), missing))
 }

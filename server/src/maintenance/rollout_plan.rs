@@ -122,7 +122,7 @@ fn count(len: usize) -> u32 {
 }
 
 /// Formats names as `a, b and 3 more`. Returns `None` if there are none.
-pub(super) fn format_names(names: impl Iterator<Item = String>) -> Option<String> {
+pub(crate) fn format_names(names: impl Iterator<Item = String>) -> Option<String> {
     let mut names: Vec<String> = names.collect();
     names.sort();
     let more = names.split_off(names.len().min(NAMES_SHOWN)).len();
@@ -172,6 +172,12 @@ impl<'a> Inputs<'a> {
         self.request.releases.is_empty()
             && (stored == Some(&self.cluster.configuration.desired().settings)
                 || !self.nodes.iter().any(|node| self.expected.outdated(node, false).any()))
+    }
+
+    /// Returns the clause that a step with drains gets in a cluster with a `maintenanceDomain`.
+    fn domain_limit(&self) -> String {
+        let key = &self.cluster.spec.maintenance_domain;
+        if key.is_empty() { String::new() } else { format!(", one {key} at a time") }
     }
 
     /// Checks whether the rollout drains `node`.
@@ -255,7 +261,10 @@ impl<'a> Inputs<'a> {
             let reboots = self.of_pool(pool).filter(lacks).any(|node| node.facts.ephemeral_state);
             seconds = seconds.max(if reboots { REBOOT_S } else { KUBELET_S } * (1 + others.div_ceil(budget)));
         }
-        steps.push((format!("drain nodes and upgrade kubelets, in parallel: {}", kubelets.join("; ")), seconds));
+        steps.push((
+            format!("drain nodes and upgrade kubelets{}, in parallel: {}", self.domain_limit(), kubelets.join("; ")),
+            seconds,
+        ));
         steps.into_iter().map(|(text, seconds)| (release.version.clone(), text, seconds)).collect()
     }
 }

@@ -217,13 +217,9 @@ impl WaitFormatter<'_> {
                     skip.unwrap_or_default()
                 )
             }
-            Wait::ControlPlanes(at) => {
-                let violation = |rule| state.violation(rule, cluster, Some(maintenance_plan.nodes[at]), state.now_ms);
-                let blocker = [Rule::Exclusion, Rule::Quorum].into_iter().find_map(violation);
-                let why = blocker.map_or("control planes are maintained one at a time".to_owned(), |it| it.to_string());
-                format!("{} waits: {why}", maintenance_plan.nodes[at].label())
-            }
+            Wait::ControlPlanes(at) => self.violation(at, &[Rule::Exclusion, Rule::Quorum], "control planes"),
             Wait::Budget(at) | Wait::LeftBehind(at) => self.budget(at),
+            Wait::Domain(at) => self.violation(at, &[Rule::Domain], "domains"),
             Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
             Wait::Paused => match cluster.safety_pause() {
                 Some(reason) => format!("the cluster is paused: {}; see `muster status`", reason.cause()),
@@ -257,6 +253,14 @@ impl WaitFormatter<'_> {
             Wait::Unhealthy(at) => self.unhealthy(at),
             Wait::Sync => self.through_link("checking which Nodes are unavailable"),
         }
+    }
+
+    /// Describes the first of `rules` that holds back the machine at index `at`. They keep `subjects` apart.
+    fn violation(&self, at: usize, rules: &[Rule], subjects: &str) -> String {
+        let (state, node) = (self.state, self.maintenance_plan.nodes[at]);
+        let blocker = rules.iter().find_map(|rule| state.violation(*rule, self.cluster, Some(node), state.now_ms));
+        let why = blocker.map_or_else(|| format!("{subjects} are maintained one at a time"), |it| it.to_string());
+        format!("{} waits: {why}", node.label())
     }
 
     fn recovery(&self, node: &Node) -> String {

@@ -56,6 +56,7 @@ impl Parts {
 /// settings. It is computed once per pool, because computing its digests for every node is too
 /// expensive.
 pub struct Expected<'a> {
+    cluster: &'a Cluster,
     /// The configurations by pool name.
     pools: BTreeMap<&'a str, NodeConfiguration>,
     /// The digests of the pools' host settings, by pool name.
@@ -70,19 +71,19 @@ impl<'a> Expected<'a> {
         let pools = cluster.spec.pools.iter().map(of_pool).collect();
         let settings = &generation.settings;
         let hosts = cluster.spec.pools.iter().map(|pool| (pool.name.as_str(), settings.host_digest(&pool.name, "")));
-        Self { pools, hosts: hosts.collect(), settings }
+        Self { cluster, pools, hosts: hosts.collect(), settings }
     }
 
     fn has_host_settings(&self, node: &Node) -> bool {
         let Some((place, report)) = node.placement().zip(node.preflight.as_ref()) else { return true };
         if self.settings.has_own_host_settings(place.name.as_str()) {
-            return node.has_host_settings(self.settings);
+            return self.cluster.has_host_settings(node, self.settings);
         }
-        self.hosts.get(place.pool.as_str()) == Some(&report.host_digest)
+        self.cluster.target_pool(node).and_then(|pool| self.hosts.get(pool.name.as_str())) == Some(&report.host_digest)
     }
 
     fn get(&self, node: &Node) -> Option<&NodeConfiguration> {
-        self.pools.get(node.placement()?.pool.as_str())
+        self.pools.get(self.cluster.target_pool(node)?.name.as_str())
     }
 
     /// Returns which parts of a joined node (control plane, kubelet) differ from the expected
@@ -98,7 +99,10 @@ impl<'a> Expected<'a> {
         Parts {
             control_plane: node.is_control_plane()
                 && (report.control_plane_digest != expected.control_plane.digest || has_drift(false)),
-            kubelet: report.kubelet_digest != expected.kubelet.digest || has_drift(true),
+            // A node that moves to another pool is drained, even if it keeps its settings.
+            kubelet: report.kubelet_digest != expected.kubelet.digest
+                || has_drift(true)
+                || self.cluster.destination_of(node).is_some(),
             kubeconfigs: node.uses_any(&self.settings.former_endpoints),
             host: !self.has_host_settings(node) || drift().any(|it| it.component == Component::Host),
         }
@@ -120,13 +124,13 @@ impl Digests {
     /// Returns [`Cluster::generation_of`], without hashing a pool's configuration again.
     pub fn generation_of(&mut self, cluster: &Cluster, node: &Node) -> u64 {
         let Some(report) = node.preflight.as_ref().filter(|_| node.reported_generation() > 0) else { return 0 };
-        let Some(place) = node.placement() else { return report.generation };
+        let Some(pool) = cluster.target_pool(node) else { return report.generation };
         let runs = |generation: &&Generation| {
-            let entry = self.0.entry((cluster.id.clone(), place.pool.clone(), generation.number));
+            let entry = self.0.entry((cluster.id.clone(), pool.name.clone(), generation.number));
             entry.or_insert_with(|| cluster.configuration_of(node, generation)).as_ref().is_some_and(|it| {
                 it.control_plane.digest == report.control_plane_digest && it.kubelet.digest == report.kubelet_digest
             }) && !node.uses_any(&generation.settings.former_endpoints)
-                && node.has_host_settings(&generation.settings)
+                && cluster.has_host_settings(node, &generation.settings)
         };
         cluster.configuration.generations().filter(runs).last().map_or(report.generation, |it| it.number)
     }
@@ -142,12 +146,6 @@ impl Node {
     /// Returns the API servers that a joined node's kubeconfigs name, each as `HOST:PORT`.
     pub fn api_endpoints(&self) -> &[String] {
         self.preflight.as_ref().filter(|_| self.has_joined()).map_or(&[], |report| &report.api_endpoints)
-    }
-
-    /// Checks whether the machine reports the host settings that it has in `settings`.
-    pub(crate) fn has_host_settings(&self, settings: &Settings) -> bool {
-        let Some((place, report)) = self.placement().zip(self.preflight.as_ref()) else { return false };
-        report.host_digest == settings.host_digest(&place.pool, place.name.as_str())
     }
 
     fn uses_any(&self, endpoints: &BTreeSet<String>) -> bool {
@@ -188,10 +186,16 @@ impl Cluster {
         all.filter_map(|address| address.parse().ok()).collect()
     }
 
+    /// Checks whether `node` reports the host settings that it has in `settings`.
+    pub(crate) fn has_host_settings(&self, node: &Node, settings: &Settings) -> bool {
+        let Some((place, report)) = node.placement().zip(node.preflight.as_ref()) else { return false };
+        let pool = self.destination_of(node).map_or(&place.pool, |pool| &pool.name);
+        report.host_digest == settings.host_digest(pool, place.name.as_str())
+    }
+
     /// Returns the configuration of `node` at `generation`, or `None` if the node has no pool.
     pub fn configuration_of(&self, node: &Node, generation: &Generation) -> Option<NodeConfiguration> {
-        let pool = self.spec.pool(&node.placement()?.pool)?;
-        let configuration = generation.settings.for_node(generation.number, pool);
+        let configuration = generation.settings.for_node(generation.number, self.target_pool(node)?);
         Some(NodeConfiguration { node_name: node.label(), ..configuration })
     }
 

@@ -59,6 +59,8 @@ pub enum Rule {
     /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
     /// to be. For a control plane: no other one is in a maintenance cycle, or is restarting.
     Budget,
+    /// No node of another maintenance domain is in maintenance.
+    Domain,
     /// No control plane is restarting, rebooting or joining etcd. Applies only to control planes.
     Exclusion,
     /// All other control planes and etcd members are healthy. Applies only to control planes.
@@ -128,7 +130,7 @@ impl Rule {
         };
         match self {
             Self::Restore | Self::DataChanged | Self::Pause | Self::Window => Disruption::VARIANTS,
-            Self::Concurrency => &[Evict, ConfigureHost, RestartKubelet, PowerOff],
+            Self::Concurrency | Self::Domain => &[Evict, ConfigureHost, RestartKubelet, PowerOff],
             Self::Budget => &[Evict],
             Self::Exclusion => &[ConfigureHost, RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
             Self::Quorum | Self::Drains => &[RestartKubelet, RestartControlPlane, PowerOff],
@@ -145,6 +147,7 @@ impl Rule {
             Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
             Self::Concurrency | Self::Budget => &[Now, Started, Restore],
+            Self::Domain => &[Now, Started, Repair, Restore],
             Self::Exclusion | Self::EtcdMember => &[Restore],
             Self::Quorum => &[Expired, Forced, Repair, Restore],
             Self::Drains => &[Expired, Repair, Restore],
@@ -252,6 +255,7 @@ impl State {
             Rule::Window => (!cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)))
                 .then(|| Blocker::Waiting(msg::window_closed())),
             Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?, now_ms),
+            Rule::Domain => self.other_busy_domain(cluster, node?),
             Rule::Exclusion | Rule::Quorum | Rule::Drains if node.is_some_and(|it| !it.is_control_plane()) => None,
             Rule::Exclusion => self.busy_control_plane(cluster, node, now_ms),
             Rule::Quorum => self.unhealthy_peer(cluster, node?),

@@ -76,7 +76,7 @@ fn host_need(cluster: &Cluster, node: &Node) -> Option<Need> {
     let generation = cluster.generation_for_new_hosts();
     // The agent reports its new settings before the result of its job.
     let is_open = node.open_install_job().is_some_and(|job| job.kind == JobKind::PrepareHost);
-    (is_open || !node.has_host_settings(&generation.settings)).then(|| {
+    (is_open || !cluster.has_host_settings(node, &generation.settings)).then(|| {
         let target = Target { generation: generation.number, ..Target::default() };
         Need::Job(JobKind::PrepareHost, JobArgument::Update(Box::new(target)))
     })

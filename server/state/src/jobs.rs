@@ -7,7 +7,7 @@ pub mod record;
 use muster_cluster::JobArgument;
 
 use crate::{
-    Change, ClusterId, JobId, State,
+    Change, ClusterId, JobId, NodeName, State,
     disruption::Permit,
     limits,
     record::{Cluster, Job, JobKind, Labelling, LockKind, Node, Relabel},
@@ -70,36 +70,32 @@ impl State {
         }
     }
 
-    /// Returns the next batch of Nodes whose labels or taints differ from their pool's, if any.
+    /// Returns the next batch of Nodes whose labels or taints differ from the cluster file's, if any.
     pub fn relabel_due(&self, cluster: &Cluster) -> Option<Relabel> {
-        let mut due = self.nodes_of(&cluster.id).filter_map(|node| {
-            let place = node.placement()?;
-            let pool = cluster.spec.pool(&place.pool)?;
-            let differs = node.labelling.labels != pool.labels || node.labelling.taints != pool.taints;
-            let is_registered = node.observation.as_ref().is_some_and(|seen| seen.found);
-            (differs && is_registered && node.has_joined()).then_some((&place.name, &node.labelling, pool))
-        });
-        let (first, from, pool) = due.next()?;
-        let alike = due.filter(|other| other.1 == from && other.2.name == pool.name).map(|other| other.0);
+        let mut due = wanted_labels(cluster, self.nodes_of(&cluster.id))
+            .filter(|(node, _, to)| node.labelling != *to && node.may_be_labelled());
+        let (node, first, to) = due.next()?;
+        let alike = due.filter(|other| other.0.labelling == node.labelling && other.2 == to).map(|other| other.1);
         let nodes = [first].into_iter().chain(alike).take(limits::RELABELLED_MAX).cloned().collect();
-        Some(Relabel { nodes, from: from.clone(), to: Labelling::of(pool) })
+        Some(Relabel { nodes, from: node.labelling.clone(), to })
     }
 
     /// Returns the next update of Node labels and taints.
     ///
-    /// An interrupted update (`unfinished`) is retried first, using the pool's current labels and
+    /// An interrupted update (`unfinished`) is retried first, using the current labels and
     /// taints. Otherwise the result is that of [`State::relabel_due`].
     pub fn relabel_next(&self, cluster: &Cluster, unfinished: Option<&Relabel>) -> Option<Relabel> {
         if cluster.may_be_outdated() || cluster.has_changed_data() {
             return None;
         }
         let again = unfinished.and_then(|unfinished| {
-            let mut nodes = unfinished.nodes.iter().filter_map(|name| self.node_named(&cluster.id, name)?.placement());
-            let first = nodes.next()?;
-            let to = Labelling::of(cluster.spec.pool(&first.pool)?);
+            let nodes = unfinished.nodes.iter().filter_map(|name| self.node_named(&cluster.id, name));
+            let mut wanted = wanted_labels(cluster, nodes);
+            let (_, first, to) = wanted.next()?;
             let from = if to == unfinished.to { &unfinished.from } else { &unfinished.to };
-            let nodes = [first].into_iter().chain(nodes.filter(|place| place.pool == first.pool));
-            Some(Relabel { nodes: nodes.map(|place| place.name.clone()).collect(), from: from.clone(), to })
+            let alike = wanted.filter(|other| other.2 == to).map(|other| other.1);
+            let nodes = [first].into_iter().chain(alike).cloned().collect();
+            Some(Relabel { nodes, from: from.clone(), to })
         });
         again.or_else(|| self.relabel_due(cluster))
     }
@@ -114,4 +110,16 @@ impl State {
             }
         }
     }
+}
+
+/// Returns each of `nodes` with its name, and the labels and taints that the cluster file gives it.
+fn wanted_labels<'a>(
+    cluster: &'a Cluster,
+    nodes: impl Iterator<Item = &'a Node>,
+) -> impl Iterator<Item = (&'a Node, &'a NodeName, Labelling)> {
+    let named = cluster.spec.nodes_by_name();
+    nodes.filter_map(move |node| {
+        let name = &node.placement()?.name;
+        Some((node, name, Labelling::of(cluster.pool_of(node)?, named.get(name).map(|(_, entry)| *entry))))
+    })
 }

@@ -80,6 +80,7 @@ mod state;
     reason = "used only by tests"
 )]
 pub mod testing;
+pub mod topology;
 pub mod users;
 pub mod version;
 mod virtual_ip;

@@ -71,7 +71,7 @@ const SNAPSHOT_FAILURES_MAX: u32 = 3;
 
 /// The planner's view of a cluster, and the resulting plan.
 pub struct MaintenancePlan<'a> {
-    /// The cluster's nodes sorted by name, in the same order as `view.machines`.
+    /// The cluster's nodes sorted by maintenance domain and name, in the same order as `view.machines`.
     pub nodes: Vec<&'a Node>,
     /// The planner's input.
     pub view: View,
@@ -247,7 +247,8 @@ impl State {
             return None;
         }
         let mut nodes: Vec<&Node> = self.nodes_of(&cluster.id).collect();
-        nodes.sort_by_cached_key(|node| node.placement().map(|place| &place.name));
+        // The planner takes the machines in order, so it finishes one domain before the next.
+        nodes.sort_by_cached_key(|node| (cluster.domain_of(node), node.placement().map(|place| &place.name)));
         let view = self.view_of(cluster, &nodes, now_ms);
         let mut plan = plan(&view);
         let has_due_node = nodes.iter().any(|node| self.awaits_sync(cluster, node, now_ms));

@@ -1,10 +1,10 @@
-//! Detects problems with a cluster's PKI keys and maintenance, which no health condition
+//! Detects problems with a cluster's PKI keys, topology and maintenance, which no health condition
 //! reports. Also collects the problems that the `configuration` module finds.
 
 use muster_cluster::condition::ClusterCondition;
-use muster_proto::admin::v1::Cluster;
+use muster_proto::admin::v1::{Cluster, EtcdMajority};
 
-use super::{FleetView, Kind, Problem, Severity, advice, configuration, expiry};
+use super::{FleetView, Kind, Problem, Severity, advice, configuration, expiry, truncated_list};
 use crate::maintenance;
 use crate::show::{self, cluster_name};
 
@@ -17,6 +17,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(certificates(known, cluster));
         problems.extend(credentials(known, cluster));
         problems.extend(stale_pki(cluster));
+        problems.extend(etcd_majority(cluster));
         problems.extend(configuration::problems(known, cluster));
         problems.extend(maintenance::safety_pauses(cluster));
         problems.extend(maintenance::problem(known, cluster));
@@ -57,4 +58,13 @@ fn stale_pki(cluster: &Cluster) -> Option<Problem> {
     let next = "before a control plane joins, see \"Special cases\" in docs/clusters/etcd-snapshots.md";
     // This is only a notice: the cluster works, and its snapshots have the keys in use.
     Some(Problem { severity: Severity::Notice.into(), ..Problem::new(Kind::StalePki, &name, &what, &reason, next) })
+}
+
+fn etcd_majority(cluster: &Cluster) -> Option<Problem> {
+    let (name, EtcdMajority { domain, nodes, voters }) = (cluster_name(cluster), cluster.etcd_majority.as_ref()?);
+    let what = format!("{} of the {voters} etcd members of {name} share the domain {domain}", nodes.len());
+    let reason = format!("{} have that label", truncated_list(nodes.iter().map(String::as_str)));
+    let fix = "spread the control planes over at least 3 domains: `muster node replace NAME`";
+    let problem = Problem::new(Kind::EtcdInOneDomain, &name, &what, &reason, fix);
+    Some(Problem { severity: Severity::Notice.into(), ..problem })
 }

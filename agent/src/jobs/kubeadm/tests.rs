@@ -163,6 +163,9 @@ impl Host for TestHost {
     fn files(&self, dir: &str) -> io::Result<Vec<String>> {
         self.machine.files(dir)
     }
+    fn directories(&self, dir: &str) -> Vec<String> {
+        self.machine.directories(dir)
+    }
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {
         self.machine.entries(dir)
     }

@@ -131,7 +131,7 @@ impl Checks<'_> {
             None if own == NAT_GUEST_ADDRESS => "which all virtual machines behind a NAT adapter share".to_owned(),
             None => return,
         };
-        let fix = "if other nodes can't reach it there, list it under `nodes` of its pool in the cluster file, with its `name` and `address`";
+        let fix = "if other nodes can't reach it there, set `nodeSubnets` of its pool in the cluster file, or list it under `nodes` with its `name` and `address`";
         self.warn("NodeAddress", &format!("the node will have {own}, the address of its default route, {seen}"), fix);
     }
 

@@ -1,6 +1,6 @@
 //! The model of the tile view: one tile per machine, grouped by rack.
 //!
-//! A machine's rack comes from its pool's `rack` label, or else from the `rack` label that its
+//! A machine's rack comes from its `rack` label in the cluster file, or else from the one that its
 //! agent reports. Machines without a rack are grouped by pool.
 
 use std::collections::BTreeMap;
@@ -63,12 +63,17 @@ pub(super) struct Racks {
     pools: BTreeMap<String, BTreeMap<String, PoolLayout>>,
 }
 
-type PoolLayout = (Option<String>, BTreeMap<String, usize>);
+/// A pool's rack, and the position and own rack of each named node.
+type PoolLayout = (Option<String>, BTreeMap<String, (usize, Option<String>)>);
 
 impl Racks {
     pub(super) fn of(records: &Records) -> Self {
         let of_pool = |pool: &muster_cluster::Pool| {
-            let names = pool.nodes.iter().enumerate().map(|(at, node)| (node.name.to_string(), at));
+            let names = pool
+                .nodes
+                .iter()
+                .enumerate()
+                .map(|(at, node)| (node.name.to_string(), (at, label(&node.labels, "rack").map(str::to_owned))));
             (pool.name.clone(), (label(&pool.labels, "rack").map(str::to_owned), names.collect()))
         };
         let specs = records.clusters.values().map(show::spec);
@@ -81,15 +86,17 @@ impl Racks {
 
     /// Returns the rack of an approved machine, if a label specifies one.
     pub(super) fn rack<'a>(&'a self, node: &'a Node) -> Option<&'a str> {
-        let of_pool = self.pool(node).and_then(|(rack, _)| rack.as_deref());
-        of_pool.or_else(|| label(&node.facts.as_ref()?.labels, "rack")).filter(|_| is_approved(node))
+        let listed = self
+            .pool(node)
+            .and_then(|(rack, names)| names.get(&node.name).and_then(|(_, own)| own.as_deref()).or(rack.as_deref()));
+        listed.or_else(|| label(&node.facts.as_ref()?.labels, "rack")).filter(|_| is_approved(node))
     }
 
     /// Returns the sort key of a machine within its group.
     fn sort_key(&self, node: &Node, name: &str) -> (bool, String, usize, String) {
         let unit =
             node.facts.as_ref().and_then(|facts| POSITION_LABELS.iter().find_map(|key| label(&facts.labels, key)));
-        let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).copied());
+        let listed = self.pool(node).and_then(|(_, names)| names.get(&node.name).map(|(at, _)| *at));
         (
             unit.is_none(),
             natural_sort_key(unit.unwrap_or_default()),

@@ -23,11 +23,18 @@ pub(super) enum ColumnKind {
     Detail(&'static str),
     /// A `label.NAME` column.
     Label,
+    /// The machine's location. Contains the key of the Node label that it becomes.
+    Location(&'static str),
+    /// A `nodeLabel.KEY` column.
+    NodeLabel,
 }
+
+/// The prefix of a column that holds a Node label.
+pub(super) const NODE_LABEL: &str = "nodeLabel.";
 
 /// The recognised column names for each [`ColumnKind`], in order of precedence and normalised by
 /// [`normalise_key`]. Each list starts with the name used in Muster's native format.
-const NAMES: [(ColumnKind, &str); 11] = [
+const NAMES: [(ColumnKind, &str); 14] = [
     (
         ColumnKind::Name,
         "name metadataname nodename inventoryhostname hostname host node servername server machine devicename device \
@@ -55,6 +62,9 @@ const NAMES: [(ColumnKind, &str); 11] = [
     (ColumnKind::Detail("asset"), "asset"),
     (ColumnKind::Detail("product"), "product"),
     (ColumnKind::Detail("manufacturer"), "manufacturer"),
+    (ColumnKind::Location("rack"), "rack rackname"),
+    (ColumnKind::Location("topology.kubernetes.io/zone"), "zone"),
+    (ColumnKind::Location("topology.kubernetes.io/region"), "region"),
 ];
 
 /// Suffixes of MAC address column names, ignoring a trailing number.
@@ -80,8 +90,10 @@ pub(super) fn refers_to_other_device(name: &str) -> bool {
 /// Returns the machine attribute that the column named `key` holds, and the column's rank. If
 /// several columns hold the same attribute, the one with the lowest rank is used.
 pub(super) fn column_kind(key: &str) -> Option<(ColumnKind, usize)> {
-    if key.get(.."label.".len()).is_some_and(|head| head.eq_ignore_ascii_case("label.")) {
-        return Some((ColumnKind::Label, 0));
+    for (prefix, kind) in [("label.", ColumnKind::Label), (NODE_LABEL, ColumnKind::NodeLabel)] {
+        if key.get(..prefix.len()).is_some_and(|head| head.eq_ignore_ascii_case(prefix)) {
+            return Some((kind, 0));
+        }
     }
     let squashed = normalise_key(key);
     let rank = |names: &str| names.split_whitespace().position(|name| name == squashed);

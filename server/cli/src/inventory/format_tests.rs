@@ -72,7 +72,7 @@ fn invalid_inventories_give_helpful_errors_without_leaking_secrets() {
     }
     assert!(decode(b"PK\x03\x04").unwrap_err().contains("as CSV"));
     let notes = read("Hostname,Rack,MAC,Password\nn1,7,525400123417,canary\n").unwrap().notes;
-    assert_eq!(notes, ["read: Hostname as name, MAC as mac", "not read: Password, Rack"]);
+    assert_eq!(notes, ["read: Hostname as name, MAC as mac, Rack as rack", "not read: Password"]);
 }
 
 /// Test cases: the tool, a sample of its output, and the expected nodes.

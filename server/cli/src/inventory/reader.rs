@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use muster_cluster::facts::is_placeholder;
+use muster_cluster::names::{is_label_key, is_label_value};
 use muster_cluster::{NamedNode, Selector};
 
 use super::columns::{self, ColumnKind, format_column_names, normalise_key};
@@ -66,7 +67,8 @@ impl<'a> Reader<'a> {
                     continue;
                 };
                 let is_word =
-                    matches!(column_kind, ColumnKind::Name | ColumnKind::Pool | ColumnKind::Role | ColumnKind::Label);
+                    matches!(column_kind, ColumnKind::Name | ColumnKind::Pool | ColumnKind::Role | ColumnKind::Label)
+                        || matches!(column_kind, ColumnKind::Location(_) | ColumnKind::NodeLabel);
                 if !value.is_empty() && (is_word || !is_placeholder(value)) {
                     cells.entry(column_kind).or_default().push((rank, key, value));
                 }
@@ -125,8 +127,33 @@ impl<'a> Reader<'a> {
             location: record.location.clone(),
             pool: self.take(cells, (ColumnKind::Pool, "pool"), text)?.pop().unwrap_or_default(),
             roles: self.take(cells, (ColumnKind::Role, "role"), text)?,
-            node: NamedNode { address, provider_id, selector, ..NamedNode::new(name) },
+            node: NamedNode { address, provider_id, selector, labels: self.labels(cells)?, ..NamedNode::new(name) },
         })
+    }
+
+    /// Returns the Node labels in `cells`.
+    fn labels(&mut self, cells: &Cells<'a>) -> Result<BTreeMap<String, String>, String> {
+        let mut labels = BTreeMap::new();
+        for (column_kind, all) in cells {
+            match *column_kind {
+                ColumnKind::Location(key) => {
+                    let value = self.take(cells, (*column_kind, key), |cell| Ok(values::location(cell)))?.pop();
+                    labels.extend(value.filter(|it| !it.is_empty()).map(|value| (key.to_owned(), value)));
+                }
+                ColumnKind::NodeLabel => {
+                    for (_, column, value) in all {
+                        let key = column.get(columns::NODE_LABEL.len()..).unwrap_or_default();
+                        if !is_label_key(key) || !is_label_value(value) {
+                            return Err(format!("column {column}: {key:?}: {value:?} is not a valid Kubernetes label"));
+                        }
+                        self.used.insert(column, "Node label");
+                        labels.insert(key.to_owned(), (*value).to_owned());
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(labels)
     }
 
     /// Builds the `KEY=VALUE` terms of a selector that identifies the machine described by `cells`.

@@ -23,6 +23,13 @@ pub(super) fn name(cell: &str) -> Result<NodeName, String> {
     NodeName::parse(&cell.trim_end_matches('.').to_ascii_lowercase())
 }
 
+/// Converts the name of a rack, zone or region into the value of a label: `Row 2 / A7` becomes `Row-2-A7`.
+pub(super) fn location(cell: &str) -> String {
+    let words = cell.split(|it: char| !it.is_alphanumeric() && !"-_.".contains(it));
+    let words = words.map(|word| word.trim_matches(['-', '_', '.'])).filter(|word| !word.is_empty());
+    words.collect::<Vec<_>>().join("-")
+}
+
 /// Rejects a cell in scientific notation, such as `5.254E+11`, which results when a spreadsheet
 /// converts a long string of digits to a number.
 pub(super) fn check_intact(cell: &str) -> Result<(), String> {

@@ -163,7 +163,8 @@ pub struct ImportNodesArgs {
     /// Inventory as CSV with a header, JSON or YAML; - for standard input
     ///
     /// The columns are name, pool, address, and these machine identifiers: mac, serial, uuid,
-    /// hostname, asset, product, manufacturer, board-serial, label.NAME. Files from NetBox, MAAS,
+    /// hostname, asset, product, manufacturer, board-serial, label.NAME. The columns rack, zone,
+    /// region and nodeLabel.KEY become labels of the Node. Files from NetBox, MAAS,
     /// Ansible, Metal3, Tinkerbell and OpenStack are accepted unmodified.
     #[arg(value_name = "FILE")]
     pub file: PathBuf,

@@ -49,6 +49,7 @@ impl Anonymizer {
                     self.add("node", &node.name.to_string());
                     self.add("provider", &node.provider_id);
                     self.add_selector(&node.selector);
+                    node.labels.values().for_each(|value| self.add("label", value));
                 }
                 self.add_selector(&pool.selector);
                 self.add("serial", &pool.install.disk.serial);

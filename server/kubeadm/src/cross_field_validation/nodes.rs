@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, net::IpAddr};
 
+use ipnet::IpNet;
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role, names};
 
 use super::{
@@ -38,6 +39,11 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             let problem = format!("{HOSTNAME_LABEL} differs from node to node, and the kubelet sets it: leave it out");
             found.add(Severity::Refused, &format!("pools[{number}].labels"), problem);
         }
+        for (at, text) in pool.node_subnets.iter().enumerate() {
+            if let Some((severity, problem)) = text.parse().ok().and_then(|it| subnet_finding(&networks, it)) {
+                found.add(severity, &format!("pools[{number}].nodeSubnets[{at}]"), problem);
+            }
+        }
         if !pool.taints.is_empty() && !spec.kubeadm.join["nodeRegistration"]["taints"].is_null() {
             let problem =
                 "kubeadm.join.nodeRegistration.taints overrides these taints when a Node registers: remove that field";
@@ -51,6 +57,9 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
             {
                 add("name", Severity::Refused, problem);
             }
+            if node.labels.contains_key(HOSTNAME_LABEL) {
+                add("labels", Severity::Refused, format!("the kubelet sets {HOSTNAME_LABEL}: leave it out"));
+            }
             if !node.provider_id.is_empty() && !provider_ids.insert(&node.provider_id) {
                 add("providerID", Severity::Refused, format!("{} has the providerID of another node", node.name));
             }
@@ -62,6 +71,20 @@ pub(super) fn check(spec: &ClusterSpec, found: &mut Findings) {
     if let Some(problem) = endpoint_warning(spec) {
         found.add(Severity::Warning, "kubernetes.endpoint", problem);
     }
+}
+
+fn subnet_finding(networks: &Networks, subnet: IpNet) -> Option<(Severity, String)> {
+    if !networks.services.iter().chain(&networks.pods).any(|other| is_ipv6(other) == is_ipv6(&subnet)) {
+        let family = family(is_ipv6(&subnet));
+        return Some((
+            Severity::Refused,
+            format!("the cluster has no {family} Pod or service subnet: remove {subnet}"),
+        ));
+    }
+    // A broader subnet still has addresses for the machines.
+    let is_inside = networks.services.iter().chain(&networks.pods).any(|other| other.contains(&subnet));
+    let (severity, problem) = networks.address_conflict(subnet.network()).filter(|_| is_inside)?;
+    Some((severity, format!("{problem}: {SUBNET_OVERLAP_HINT}")))
 }
 
 fn address_finding(networks: &Networks, pool: &Pool, node: &NamedNode) -> Option<(Severity, String)> {

@@ -34,7 +34,8 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     let generation = job.argument().update_target().and_then(|it| cluster.configuration.generation(it.generation));
     let generation = generation.context("the generation that the job applies no longer exists")?;
     let stored = generations::open(&server.keys()?.sealer, cluster, generation)?;
-    let (pool, name, peers) = (&placement.pool, placement.name.as_str(), server.store.read(|it| peers(it, records)));
+    let (pool, name, peers) =
+        (&records.pool()?.name, placement.name.as_str(), server.store.read(|it| peers(it, records)));
     let mut configuration = HostConfiguration {
         digest: generation.settings.host_digest(pool, name),
         settings: generation.settings.for_host(pool, name, &peers),

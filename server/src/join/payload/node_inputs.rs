@@ -2,9 +2,10 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::{ClusterSpec, Labelling, ProviderId};
+use muster_cluster::{ClusterSpec, Labelling, ProviderId, labelling::kubelet_may_set};
 use muster_kubeadm::{
     config::{LocalApi, NodeInputs, Taint, Taints, api_port, has_cloud_provider},
+    node_addresses::{AddressSelector, Family},
     subnets,
 };
 use muster_state::{
@@ -47,10 +48,11 @@ impl NodeSettings<'_> {
         if let Some(id) = self.provider_id() {
             kubelet_args.push(("provider-id".to_owned(), id));
         }
-        if let Some(named) = self.named().filter(|named| !named.address.is_empty()) {
-            kubelet_args.push(("node-ip".to_owned(), named.address.clone()));
-        }
-        let labels = self.pool.into_iter().flat_map(|pool| Labelling::at_registration(pool).labels);
+        kubelet_args.extend(node_ip(&self.configured_addresses()));
+        let labelling = self.pool.map(|pool| Labelling::of(pool, self.named())).unwrap_or_default();
+        // The leader labels only the Nodes that have an agent.
+        let labelling = if self.machine.is_some() { labelling.at_registration() } else { labelling };
+        let labels = labelling.labels.into_iter().filter(|(key, _)| kubelet_may_set(key));
         let labels: Vec<String> = labels.map(|(key, value)| format!("{key}={value}")).collect();
         if !labels.is_empty() {
             kubelet_args.push(("node-labels".to_owned(), labels.join(",")));
@@ -72,9 +74,10 @@ impl NodeSettings<'_> {
 
     /// Returns the node registration settings for a kubeadm run by the agent.
     ///
-    /// On a control-plane node, sets `node-ip` to the API server's address unless it is already
-    /// configured, if the kubelet might otherwise pick a virtual IP. That is the case if the node has
-    /// several addresses or will get one, and with IPv6, where the kernel lists the newest first.
+    /// Sets `node-ip` unless it is already configured. A dual-stack node needs it, because a kubelet
+    /// picks only one address. A control-plane node gets the API server's address if the kubelet might
+    /// otherwise pick a virtual IP. That is the case if the node has several addresses or will get one,
+    /// and with IPv6, where the kernel lists the newest first.
     pub(crate) fn own_inputs(&self) -> NodeInputs {
         let mut inputs = self.node_inputs();
         let fields = &self.spec.kubeadm;
@@ -84,25 +87,46 @@ impl NodeSettings<'_> {
         let is_control_plane = self.pool.is_some_and(|pool| pool.role == Role::ControlPlane);
         let has_choice =
             self.spec.virtual_ip().is_some() || self.machine.is_some_and(|node| node.facts.addresses.len() > 1);
-        let is_needed = |address: &IpAddr| is_control_plane && (has_choice || address.is_ipv6()) && !is_configured;
-        let address = self.local_api().advertise_address.filter(is_needed);
-        inputs.kubelet_args.extend(address.map(|address| ("node-ip".to_owned(), address.to_string())));
+        let is_needed = |address: &IpAddr| is_control_plane && (has_choice || address.is_ipv6());
+        let mut addresses = self.selected_addresses().unwrap_or_default();
+        if addresses.len() < 2 {
+            addresses = Vec::from_iter(self.local_api().advertise_address.filter(is_needed));
+        }
+        inputs.kubelet_args.extend(node_ip(&addresses).filter(|_| !is_configured));
         inputs
     }
 
     /// Returns the address and port that the node's API server advertises.
     ///
-    /// The candidates are the node's addresses in the cluster file or, if there are none, those
-    /// that the machine reports. An address in the same IP family as the first Service subnet is
+    /// The candidates are the addresses that the cluster file gives the node or, if there are none,
+    /// those that the machine reports. An address in the same IP family as the first Service subnet is
     /// preferred, because the API server requires that.
     pub(crate) fn local_api(&self) -> LocalApi {
         let is_ipv6 = subnets::service_subnets(self.spec).split(',').next().is_some_and(|first| first.contains(':'));
-        let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
+        let named = self.configured_addresses();
         let claimed = self.machine.into_iter().flat_map(|node| &node.facts.addresses);
         let claimed = claimed.filter_map(|address| address.parse().ok()).collect();
         let addresses = if named.is_empty() { claimed } else { named };
         let fitting = addresses.iter().find(|address| address.is_ipv6() == is_ipv6).or(addresses.first());
         LocalApi { advertise_address: fitting.copied(), bind_port: api_port(&self.spec.kubeadm) }
+    }
+
+    /// Returns the node's `address`, or else what its pool's `nodeSubnets` select. Empty if the cluster
+    /// file has neither.
+    fn configured_addresses(&self) -> Vec<IpAddr> {
+        let named: Vec<IpAddr> = self.named().into_iter().flat_map(NamedNode::addresses).collect();
+        let selects = named.is_empty() && self.pool.is_some_and(|pool| !pool.node_subnets.is_empty());
+        if selects { self.selected_addresses().unwrap_or_default() } else { named }
+    }
+
+    fn selected_addresses(&self) -> Result<Vec<IpAddr>, Family> {
+        let Some((pool, machine)) = self.pool.zip(self.machine) else { return Ok(Vec::new()) };
+        AddressSelector::new(self.spec).select(pool, &machine.facts.addresses)
+    }
+
+    /// Returns the IP family for which the node needs an address in its pool's `nodeSubnets`, and has none.
+    pub(crate) fn missing_family(&self) -> Option<Family> {
+        self.selected_addresses().err().filter(|_| self.named().is_none_or(|named| named.address.is_empty()))
     }
 
     fn named(&self) -> Option<&NamedNode> {
@@ -123,6 +147,11 @@ impl NodeSettings<'_> {
         };
         self.machine.filter(|_| is_musters).map(|node| format!("muster://{}", node.id))
     }
+}
+
+fn node_ip(addresses: &[IpAddr]) -> Option<(String, String)> {
+    let list: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
+    (!list.is_empty()).then(|| ("node-ip".to_owned(), list.join(",")))
 }
 
 /// Returns the pool's taints combined with kubeadm's default taints.

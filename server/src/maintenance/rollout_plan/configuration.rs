@@ -90,7 +90,12 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
             let budget = if is_worker { pool.budget(count(inputs.of_pool(pool).count())) } else { 1 };
             affected.checked_sub(1).map_or(0, |others| 1 + others.div_ceil(budget))
         });
-        let text = format!("drain nodes and restart their kubelets, within each pool's maxUnavailable: {names}");
+        let moved = kubelets().filter(|node| inputs.cluster.destination_of(node).is_some());
+        let moved = format_names(moved.map(Node::label)).map(|names| format!("; move {names} to another pool"));
+        let (limits, moved) = (inputs.domain_limit(), moved.unwrap_or_default());
+        let text = format!(
+            "drain nodes and restart their kubelets{limits}, within each pool's maxUnavailable: {names}{moved}"
+        );
         steps.push((text, KUBELET_S * waves.max().unwrap_or(1)));
     }
     if restarts_proxy(inputs) {

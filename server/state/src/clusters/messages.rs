@@ -18,7 +18,10 @@ messages! {
     credentials_replaced() = "the cluster's API credentials were replaced";
     kubeconfig_too_large() = "is too large for a kubeconfig with one server and one user";
     cluster_updated(name, revision) = "cluster {name} is at revision {revision}";
-    pool_not_empty(pool, name) = "pool {pool:?} still has node {name}; remove the node first";
+    pool_not_empty(pool, name) = "pool {pool:?} still has node {name}; remove the node, or move it to another pool first";
+    move_during_rollout(name, target) =
+        "{name} cannot move to another pool during the rollout of {target}: wait for its end, or cancel it";
+    node_moved(from, to) = "moved from pool {from} to pool {to}";
     pool_role_in_use(pool, name, role) =
         "pool {pool:?} has node {name} of role {role}, so the pool's role can't be changed";
     token_revoked_for_unlisted_node(id, name) = "token {id} was revoked: the cluster file no longer lists {name}";

@@ -1,7 +1,9 @@
 //! The numbered versions (generations) of a cluster's configuration.
 
+use std::collections::BTreeMap;
+
 use muster_cluster::{
-    ClusterSpec,
+    ClusterSpec, NodeName,
     configuration::{Settings, config_map::ConfigMapChange, difference::Difference, encryption::KeyFingerprint},
 };
 use serde::{Deserialize, Serialize};
@@ -34,6 +36,9 @@ pub struct Configuration {
     /// were planned for another starting point, so they need a new plan before they are rolled out.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rolled_back: bool,
+    /// The pool in which the cluster file lists each node that is still in another pool of that role.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub moves: BTreeMap<NodeName, String>,
 }
 
 /// One version of a cluster's settings and managed files.
@@ -76,6 +81,7 @@ impl Configuration {
             config_map_drift: Vec::new(),
             lacks_endpoint: false,
             rolled_back: false,
+            moves: BTreeMap::new(),
         }
     }
 

@@ -1,4 +1,5 @@
-//! Counts the unavailable nodes of each pool against its `maxUnavailable`.
+//! Counts the unavailable nodes of each pool against its `maxUnavailable`, and finds the maintenance
+//! domain that is in use.
 
 use super::{Blocker, Disruption, Rule};
 use crate::{
@@ -6,6 +7,7 @@ use crate::{
     maintenance::record::Cycle,
     message::msg,
     record::{Cluster, Node},
+    topology::Domain,
 };
 
 /// How a node counts against its pool's budget.
@@ -65,10 +67,12 @@ impl PoolUsage {
 }
 
 impl Cluster {
-    /// Returns the position of the node's pool in the spec. A pool cannot be removed while it has a node.
+    /// Returns the position in the spec of the pool whose budget the node uses. A pool cannot be removed
+    /// while it has a node.
     pub(crate) fn pool_index(&self, node: &Node) -> usize {
-        let is_own = |name: &str| node.placement().is_some_and(|place| place.pool == name);
-        self.spec.pools.iter().position(|pool| is_own(&pool.name)).unwrap_or_default()
+        let position = |name: &String| self.spec.pools.iter().position(|pool| pool.name == *name);
+        let former = node.maintenance.cycle.as_ref().filter(|it| it.is_active()).and_then(|it| it.former_pool.as_ref());
+        former.and_then(position).or_else(|| position(&node.placement()?.pool)).unwrap_or_default()
     }
 
     /// Returns how `node` counts against its pool's budget.
@@ -106,6 +110,18 @@ impl State {
         }
         let pools = pools.into_iter().zip(&cluster.spec.pools);
         pools.map(|((usage, size), pool)| PoolUsage { budget: pool.budget(size), ..usage }).collect()
+    }
+
+    /// Checks [`Rule::Domain`].
+    pub(super) fn other_busy_domain(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
+        let own = Some(cluster.domain_of(node)).filter(|domain| *domain != Domain::Cluster)?;
+        let is_busy =
+            |it: &&Node| cluster.domain_of(it) != own && cluster.availability(it) == Availability::InMaintenance;
+        let (other, key) = (self.nodes_of(&cluster.id).find(is_busy)?, &cluster.spec.maintenance_domain);
+        Some(Blocker::Waiting(match cluster.domain_of(other) {
+            Domain::Label(value) => msg::domain_in_maintenance(&other.label(), &key, &value),
+            Domain::Cluster | Domain::Unknown(_) => msg::unknown_domain_in_maintenance(&other.label(), &key),
+        }))
     }
 
     /// Checks [`Rule::Concurrency`] or [`Rule::Budget`].

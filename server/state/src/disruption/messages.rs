@@ -9,6 +9,8 @@ messages! {
     budget_used_up(pool, budget) = "pool {pool} has reached its maxUnavailable of {budget}";
     unavailable_nodes_unknown() = "Muster has not yet checked which Nodes are unavailable";
     control_plane_in_maintenance(name) = "control plane {name} is in maintenance";
+    domain_in_maintenance(name, key, value) = "{name} is in maintenance in the domain {key}={value}";
+    unknown_domain_in_maintenance(name, key) = "{name} is in maintenance, and has no label {key}";
     blocked_by_job(name, kind) = "{name} must finish job {kind} first";
     blocked_by_join(name) = "control plane {name} is joining";
     blocked_by_outage(name, why) = "control plane {name} is down: {why}";

@@ -133,6 +133,8 @@ impl State {
     pub(super) fn is_in_sync(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         node.maintenance.cycle.as_ref().is_some_and(|cycle| {
             cycle.is_sync_due(now_ms) && (cycle.step != Step::Draining || self.may_evict(cluster, node, now_ms))
+                // Otherwise the Pods of the former pool could return.
+                && !(cycle.step == Step::Uncordoning && cluster.awaits_labels(node))
         })
     }
 

@@ -249,10 +249,15 @@ impl State {
         rules.iter().copied().filter(|rule| self.violation(*rule, cluster, node, now_ms).is_some()).collect()
     }
 
+    /// Builds the view of `nodes`, which must be sorted by maintenance domain.
     pub(super) fn view_of(&self, cluster: &Cluster, nodes: &[&Node], now_ms: u64) -> View {
         let (record, needs) = (&cluster.maintenance, cluster.needs());
         let mut machines: Vec<Machine> =
             nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
+        for at in 1..nodes.len() {
+            let is_next = cluster.domain_of(nodes[at]) != cluster.domain_of(nodes[at - 1]);
+            machines[at].domain = machines[at - 1].domain + usize::from(is_next);
+        }
         if record.running().is_some_and(|it| it.generation().is_none()) {
             allow_late_downloads(nodes, &mut machines);
         }
@@ -320,6 +325,7 @@ impl State {
         let is_held_back = |evicts| cluster.blocking_condition(name, evicts).is_some();
         Machine {
             pool: cluster.pool_index(node),
+            domain: 0,
             role: node.placement().map_or(Role::Worker, |place| place.role),
             agent: match node.why_unable() {
                 None => Agent::Ready,
@@ -354,6 +360,7 @@ impl State {
                 Some(_) | None => UpdateResult::None,
             },
             proves_host_settings: rollout.is_some_and(|it| node.has_done(it, JobKind::UpdateHost))
+                && cluster.destination_of(node).is_none()
                 && cluster.rolling_generation().is_some_and(|it| !it.settings.has_own_host_settings(name)),
             needs_key_check: cluster.needs_key_check(node, now_ms),
             may_download_late: false,

@@ -25,8 +25,8 @@ pub struct Pass {
 pub enum Nodes {
     /// All nodes, as many at a time as the disruption policy allows.
     All,
-    /// The control planes, one after another in the order of their names. An interrupted one is
-    /// therefore picked again.
+    /// The control planes, one after another in the order of their domains and names. An interrupted
+    /// one is therefore picked again.
     ControlPlanes,
     /// One canary in each pool, one pool after another and workers first. The rest of a pool follows
     /// its canary, as many at a time as the disruption policy allows.

@@ -10,13 +10,15 @@
 
 mod rollout;
 
+use std::collections::BTreeSet;
+
 use super::{
     Activity, Agent, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Task, TaskState,
     UpdateResult, View, Wait,
     record::{Purpose, Step},
 };
 use crate::{
-    disruption::{Disruption, Override, Rule, rules},
+    disruption::{Availability, Disruption, Override, Rule, rules},
     record::JobKind,
 };
 
@@ -58,6 +60,8 @@ struct Planner<'a> {
     plan: Plan,
     /// The pools as they are after the moves so far.
     pools: Vec<PoolView>,
+    /// The maintenance domains that have a machine in maintenance after the moves so far.
+    busy_domains: BTreeSet<usize>,
     canaries: Vec<Canary>,
     restart: Restart,
     has_failure: bool,
@@ -106,8 +110,10 @@ impl<'a> Planner<'a> {
         for machine in &view.machines {
             canaries[machine.pool] = canaries[machine.pool].max(Canary::of(machine));
         }
+        let busy = view.machines.iter().filter(|it| it.availability == Availability::InMaintenance);
         Self {
             view,
+            busy_domains: busy.map(|it| it.domain).collect(),
             plan: Plan::default(),
             pools: view.pools.clone(),
             canaries,
@@ -136,6 +142,7 @@ impl<'a> Planner<'a> {
     fn violation(&self, at: usize, disruption: Disruption, overrides: &[Override]) -> Option<Rule> {
         let (view, machine) = (self.view, &self.view.machines[at]);
         let is_violated = |rule: Rule| match (rule, machine.is_control_plane()) {
+            (Rule::Domain, _) => self.busy_domains.iter().any(|domain| *domain != machine.domain),
             (Rule::Budget, true) => self.has_control_plane_cycle,
             (Rule::Exclusion, true) => self.restart == Restart::Planned,
             (Rule::Drains, true) => {
@@ -157,6 +164,7 @@ impl<'a> Planner<'a> {
             Rule::Window => Wait::Window,
             Rule::Concurrency | Rule::Budget if !machine.is_control_plane() => Wait::Budget(machine.pool),
             Rule::Concurrency | Rule::Budget | Rule::Exclusion | Rule::Quorum => Wait::ControlPlanes(at),
+            Rule::Domain => Wait::Domain(at),
             Rule::EtcdMember => Wait::Removal(at),
             Rule::Drains => Wait::Drains(at),
         });
@@ -226,6 +234,7 @@ impl<'a> Planner<'a> {
         let machine = &self.view.machines[at];
         if Disruption::of(kind).is_some() {
             self.pools[machine.pool].usage.occupy(machine.availability);
+            self.busy_domains.insert(machine.domain);
         }
         if machine.is_control_plane() && kind.lock().is_some() {
             self.restart = Restart::Planned;
@@ -382,6 +391,7 @@ impl<'a> Planner<'a> {
         }
         self.has_control_plane_cycle |= !is_worker;
         self.pools[machine.pool].usage.occupy(machine.availability);
+        self.busy_domains.insert(machine.domain);
         if is_update {
             self.canaries[machine.pool] = self.canaries[machine.pool].max(Canary::Draining);
         }

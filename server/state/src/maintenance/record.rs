@@ -431,6 +431,9 @@ pub struct Cycle {
     /// The progress of the patch for which the cycle began, if it did.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub patch: Option<Box<super::patch::PatchProgress>>,
+    /// The pool that the machine has left in this cycle. It uses that pool's budget while the cycle is active.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub former_pool: Option<String>,
 }
 
 /// A cordon that lasts until a user removes it, whatever other work starts, ends or is cancelled meanwhile.
@@ -494,6 +497,7 @@ impl Cycle {
             still_cordoned: false,
             probe: None,
             patch: None,
+            former_pool: None,
         }
     }
 

@@ -78,6 +78,9 @@ impl State {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);
             self.node_event(false, Reason::JobDone, text, &job.node);
         }
+        if job.kind == JobKind::UpdateKubelet && job.argument().update_target().is_some_and(|it| it.generation != 0) {
+            self.complete_move(&job.node);
+        }
     }
 
     /// Records that this node's maintenance failed, which halts maintenance in its cluster. If the

@@ -94,6 +94,8 @@ pub enum Etcd {
 pub struct Machine {
     /// The index of the machine's pool in [`View::pools`].
     pub pool: usize,
+    /// The number of the machine's maintenance domain.
+    pub domain: usize,
     /// The machine's role.
     pub role: Role,
     /// Whether the machine can be given a job.
@@ -112,8 +114,8 @@ pub struct Machine {
     pub needs: JobKinds,
     /// The machine's result in the rollout's current run.
     pub result: UpdateResult,
-    /// Whether the machine has applied its pool's host settings in the rollout's current run, and has
-    /// none of its own.
+    /// Whether the machine has applied its pool's host settings in the rollout's current run, has
+    /// none of its own, and stays in that pool.
     pub proves_host_settings: bool,
     /// Whether the leader must check the change of this control plane's encryption keys before its
     /// update.
@@ -355,6 +357,8 @@ pub enum Wait {
     Budget(usize),
     /// The rest of the pool is waiting until its first machine has been upgraded successfully.
     Canary(usize),
+    /// The machine waits for the maintenance of another maintenance domain.
+    Domain(usize),
     /// The etcd members are being queried, and all must respond.
     Etcd,
     /// The leader is checking that the control plane's new encryption keys keep all data readable.

@@ -30,7 +30,7 @@ pub enum Assurance {
     Bound,
 }
 
-/// A node's cluster, pool, role and name. The placement cannot change after admission.
+/// A node's cluster, pool, role and name. Only the pool can change after admission.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Placement {

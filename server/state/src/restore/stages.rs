@@ -72,8 +72,8 @@ impl State {
 
     fn instruct_restore(&mut self, id: &ClusterId) {
         let Some(target) = self.restore_mut(id).map(|restore| restore.node.clone()) else { return };
-        let pool = self.nodes.get(&target).and_then(|node| self.clusters.get(id)?.spec.pool(&node.placement()?.pool));
-        let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
+        let labelling = self.nodes.get(&target).and_then(|node| self.clusters.get(id)?.labelling_of(node));
+        let labelling = labelling.map(Labelling::at_registration).unwrap_or_default();
         let Some(node) = self.nodes.get_mut(&target) else { return };
         node.attempt += 1;
         node.steps = Job::steps(&target, &[JobKind::Restore, JobKind::WaitReady], self.now_ms);

@@ -1,6 +1,8 @@
 //! Tests of problems reported for upgrades and requested reboots.
 
-use muster_proto::admin::v1::{ClusterMaintenance, NodeMaintenance, Rollout, node_maintenance::Step, rollout::Stage};
+use muster_proto::admin::v1::{
+    ClusterMaintenance, EtcdMajority, NodeMaintenance, Rollout, node_maintenance::Step, rollout::Stage,
+};
 
 use super::*;
 
@@ -92,4 +94,14 @@ fn stopped_rollout_names_all_failed_nodes() {
     assert_eq!(verdict.sentence, "1 problem: the rollout of prod has stopped.");
     let (reason, next) = (&verdict.problems[0].reason, verdict.problems[0].fix_line());
     assert!(reason.ends_with("w0, w1, w2, w3, w4") && next.contains("muster node retry --all"), "{reason}; {next}");
+}
+
+#[test]
+fn etcd_majority_in_one_domain_is_a_notice() {
+    let majority = EtcdMajority { domain: "rack=a".into(), nodes: vec!["cp1".into(), "cp2".into()], voters: 3 };
+    let cluster = Cluster { id: "prod".into(), etcd_majority: Some(majority), ..Cluster::default() };
+    assert_eq!(
+        crate::evaluate(&FleetView { clusters: vec![&cluster], ..FleetView::default() }).sentence,
+        "No action needed yet, but 2 of the 3 etcd members of prod share the domain rack=a."
+    );
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{NamedNodes, ProviderId};
+use muster_cluster::{Labelling, NamedNodes, ProviderId};
 use muster_state::{
     State,
     record::{Cluster, ClusterSpec, Placement, TokenStatus},
@@ -60,11 +60,19 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
     let (was_named, is_named) = (cluster.spec.nodes_by_name(), new.nodes_by_name());
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (node, placement) in state.nodes_of(&cluster.id).filter_map(|node| Some((node, node.placement()?))) {
-        let [was, is] = [&cluster.spec, new].map(|spec| spec.pool(&placement.pool).map(|it| (&it.labels, &it.taints)));
+        let [was, is] = [(&cluster.spec, &was_named), (new, &is_named)].map(|(spec, named)| {
+            Some(Labelling::of(spec.pool(&placement.pool)?, named.get(&placement.name).map(|(_, entry)| *entry)))
+        });
         let [had, has] = [&cluster.spec, new].map(|spec| spec.pool(&placement.pool).map(|it| &it.install));
         let why = match is_named.get(&placement.name) {
+            Some((pool, _)) if pool.role != placement.role => {
+                format!(
+                    "listed in pool {} of another role, and stay in pool {} until they rejoin",
+                    pool.name, placement.pool
+                )
+            }
             Some((pool, _)) if pool.name != placement.pool => {
-                format!("listed in pool {}, and stay in pool {} until they rejoin", pool.name, placement.pool)
+                format!("a rollout drains them, and moves them from pool {} to pool {}", placement.pool, pool.name)
             }
             Some((_, named)) if !node.facts.fit(&named.selector) => {
                 "hardware does not match the file's selector".to_owned()
@@ -75,10 +83,10 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
             _ if node.has_joined()
                 && registration(&cluster.spec, &was_named, placement) != registration(new, &is_named, placement) =>
             {
-                "address or providerID changed, which takes effect only when they rejoin".to_owned()
+                "address, nodeSubnets or providerID changed, which takes effect only when they rejoin".to_owned()
             }
             _ if was != is && node.has_joined() => {
-                format!("labels or taints of pool {} changed; Muster will update the Nodes", placement.pool)
+                format!("labels or taints in pool {} changed; Muster will update the Nodes", placement.pool)
             }
             _ if had != has && node.has_joined() => {
                 format!("install of pool {} changed, which takes effect at their next upgrade or join", placement.pool)
@@ -93,14 +101,15 @@ pub(super) fn nodes(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Vec<
         .collect()
 }
 
-/// Returns the settings in `spec` with which a node registers in Kubernetes: its address, its own
-/// `providerID`, and its pool's `providerID` setting.
+/// Returns the settings in `spec` with which a node registers in Kubernetes: its address or else its
+/// pool's `nodeSubnets`, its own `providerID`, and its pool's `providerID` setting.
 fn registration<'a>(
-    spec: &ClusterSpec,
+    spec: &'a ClusterSpec,
     named: &NamedNodes<'a>,
     placement: &Placement,
-) -> (&'a str, &'a str, Option<ProviderId>) {
+) -> (&'a str, &'a [String], &'a str, Option<ProviderId>) {
     let named = named.get(&placement.name).map(|(_, node)| (node.address.as_str(), node.provider_id.as_str()));
-    let (address, provider_id) = named.unwrap_or_default();
-    (address, provider_id, spec.pool(&placement.pool).and_then(|pool| pool.provider_id))
+    let ((address, provider_id), pool) = (named.unwrap_or_default(), spec.pool(&placement.pool));
+    let subnets = pool.filter(|_| address.is_empty()).map(|pool| pool.node_subnets.as_slice()).unwrap_or_default();
+    (address, subnets, provider_id, pool.and_then(|pool| pool.provider_id))
 }

@@ -1,6 +1,6 @@
 //! Rejects cluster file changes that Muster cannot apply to the running cluster.
 
-use muster_kubeadm::rollout;
+use muster_kubeadm::{cluster_spec::kubelet_fields, rollout};
 use muster_state::{
     State,
     record::{Cluster, ClusterSpec, JobKind},
@@ -50,6 +50,9 @@ pub(super) fn check(
         );
         return Err(OperationError::invalid("spec", problem));
     }
+    if !already_applied {
+        check_moves(state, cluster, new)?;
+    }
     if !already_applied && !next.is_running {
         rollout::check_service_account_tokens(&cluster.spec, new)
             .map_err(|problem| OperationError::invalid("spec.kubeadm.cluster.apiServer.extraArgs", problem))?;
@@ -64,6 +67,22 @@ pub(super) fn check(
         notes.push("kube-proxy and CoreDNS use the new imageRepository only after the next upgrade".to_owned());
     }
     Ok(notes)
+}
+
+/// Rejects the move of a node to a pool whose kubelet settings a running node cannot adopt.
+fn check_moves(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Result<(), OperationError> {
+    for (node, to) in state.new_moves(cluster, new) {
+        let old = cluster.pool_of(node).map(|from| kubelet_fields(&cluster.spec, from)).unwrap_or_default();
+        if let Some(field) = rollout::immutable_kubelet_difference(to.role, &old, &kubelet_fields(new, to)) {
+            let problem = format!(
+                "{} cannot move to pool {}, which has another kubelet.{field}: remove the node and join it again",
+                node.label(),
+                to.name
+            );
+            return Err(OperationError::invalid("spec.pools", problem));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the node that has been assigned `kubeadm init` and has not failed, if any.

@@ -34,6 +34,10 @@ const WORKER: usize = 3;
 const SPARE_CONTROL_PLANE: usize = 6;
 const SPARE_WORKER: usize = 7;
 const MACHINES: usize = 8;
+/// The rack of each machine.
+const RACKS: [&str; MACHINES] = ["a", "b", "c", "a", "b", "a", "c", "b"];
+/// A second pool of workers, which is empty at first.
+const OTHER_POOL: &str = "other";
 /// The number of Pods on each Node. A drain evicts one in each tick.
 const PODS: u32 = 3;
 const TICK_MS: u64 = 4_000;
@@ -303,6 +307,57 @@ fn each_operation_has_its_effect() {
     assert!(reinstalled.machines[0].is_up() && reinstalled.is_etcd_member(0));
     let restored = after(&[Op::ChangeData, Op::Inject(0, Fault::PoweredOff), Op::RestoreCluster(0)]);
     assert_eq!((restored.data.uid, restored.healthy_members()), (0, 2));
+}
+
+#[test]
+fn rollout_finishes_one_rack_before_it_begins_the_next() {
+    let mut model = Model::after(&[Op::RelaxLimits, Op::SetDomains, Op::Settle, Op::Apply(Edit::Kubelet)]);
+    let (mut racks, mut most) = (Vec::new(), 0);
+    model.settle_with(|model| {
+        let cordoned: Vec<&str> = (0..MACHINES).filter(|at| model.is_cordoned(*at)).map(|at| RACKS[at]).collect();
+        most = most.max(cordoned.len());
+        racks.extend(cordoned);
+    });
+    model.assert_no_violation();
+    racks.dedup();
+    assert!(model.is_applied() && racks == ["a", "b", "c"] && most > 1, "{racks:?} {}", model.describe());
+}
+
+#[test]
+fn etcd_majority_is_found_once_two_members_share_a_rack() {
+    let mut model = Model::after(&[Op::SetDomains, Op::Settle]);
+    let majority = |model: &Model| model.world.state.etcd_majority(model.cluster()).map(|it| (it.nodes, it.voters));
+    assert_eq!(majority(&model), None);
+    model.run_ops(&[Op::Join(SPARE_CONTROL_PLANE), Op::Settle]);
+    assert_eq!(majority(&model), None, "2 of 4 are no majority");
+    model.run_ops(&[Op::Remove(0, Urgency::Normal), Op::Settle]);
+    assert_eq!(majority(&model), Some((vec!["cp2".to_owned(), "cp3".to_owned()], 3)), "{}", model.describe());
+}
+
+#[test]
+fn moved_worker_is_drained_and_has_its_new_labels_before_it_is_uncordoned() {
+    let mut model = Model::after(&[Op::Move(WORKER), Op::Move(WORKER + 1)]);
+    assert!(model.last_refusal.contains("w1 cannot move to another pool during"), "{}", model.describe());
+    let mut steps = Vec::new();
+    model.settle_with(|model| {
+        let node = model.node(WORKER).unwrap();
+        let is_moved = node.placement().unwrap().pool == OTHER_POOL;
+        steps.push((model.is_cordoned(WORKER), is_moved, node.labelling.labels.contains_key(OTHER_POOL)));
+    });
+    steps.dedup();
+    let expected =
+        [(false, false, false), (true, false, false), (true, true, false), (true, true, true), (false, true, true)];
+    assert_eq!(steps, expected, "{}", model.describe());
+    model.recover().assert_no_violation();
+}
+
+#[test]
+fn worker_stays_in_its_pool_if_its_move_fails_or_is_cancelled() {
+    for history in [[Op::Inject(WORKER, Fault::FailingJob), Op::Move(WORKER)], [Op::Move(WORKER), Op::Cancel]] {
+        let model = run(&[&history[..], &[Op::Settle]].concat());
+        let pool = &model.node(WORKER).unwrap().placement().unwrap().pool;
+        assert!(pool == "w" && !model.is_applied(), "{}", model.describe());
+    }
 }
 
 #[test]

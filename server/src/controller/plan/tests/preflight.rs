@@ -207,6 +207,38 @@ fn control_plane_does_not_use_a_virtual_ip_as_its_node_ip() {
 }
 
 #[test]
+fn node_ip_and_advertised_address_follow_the_families_and_the_subnets_of_the_pool() {
+    let all = ["192.0.2.19", "2001:db8::19", "198.51.100.19"];
+    for (name, subnets, node_ip, problem) in [
+        ("w0", &[][..], "192.0.2.19,2001:db8::19", None),
+        ("cp0", &[][..], "192.0.2.19,2001:db8::19", None),
+        ("cp0", &["198.51.100.0/24"][..], "198.51.100.19,2001:db8::19", None),
+        ("w0", &["2001:db8:7::/64"][..], "", Some("it has no IPv6 address in the nodeSubnets of pool w")),
+    ] {
+        let mut world = World::new("v1.34.3", 1, 1);
+        set_addresses(&mut world, name, &all);
+        let (mut cluster, mut node) = (world.state.clusters[&world.cluster].clone(), world.node(name).clone());
+        node.simulated = false;
+        cluster.spec.kubernetes.service_subnet = "10.96.0.0/16,fd00:96::/112".into();
+        cluster
+            .spec
+            .pools
+            .iter_mut()
+            .for_each(|it| it.node_subnets = subnets.iter().map(ToString::to_string).collect());
+        let found = crate::join::preflight::address_problem(&cluster, &node, std::iter::empty());
+        assert_eq!(found.as_deref().and_then(|text| text.split(':').next()), problem);
+        let (spec, pool, name) = (&cluster.spec, cluster.pool_of(&node), &node.placement().expect("its place").name);
+        let settings = NodeSettings { spec, pool, name, machine: Some(&node) };
+        let flags: BTreeMap<String, String> = settings.own_inputs().kubelet_args.into_iter().collect();
+        assert_eq!(flags.get("node-ip").map_or("", String::as_str), node_ip);
+        assert!(
+            problem.is_some()
+                || settings.local_api().advertise_address == node_ip.split(',').next().and_then(|it| it.parse().ok())
+        );
+    }
+}
+
+#[test]
 fn machine_pulls_only_the_default_images_that_it_will_run() {
     let mut world = World::new("v1.34.3", 1, 1);
     assert_eq!(requirements(&mut world, "w0").components, ["pause", "kube-proxy"]);

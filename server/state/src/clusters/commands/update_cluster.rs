@@ -131,6 +131,7 @@ impl UpdateCluster {
     /// rollout or changing the state.
     pub fn preview(&self, state: &State) -> Result<Cluster, Refusal> {
         let mut cluster = Cluster { spec: self.spec.clone(), ..state.cluster(&self.id)?.clone() };
+        cluster.configuration.moves = state.moves_for(&cluster, &self.spec);
         if let Some(last) = self.generations.last() {
             cluster.configuration.supersede(self.generations.clone());
             if state.changes_nothing_running(&cluster) {
@@ -173,6 +174,12 @@ impl UpdateCluster {
         let cluster = state.cluster(&self.id)?;
         if let Some(rollout) = &self.rollout {
             rollout.check(state, &self.preview(state)?)?;
+        }
+        // A rollout that continues may already have updated the node, or may be updating it now.
+        if let Some(running) = cluster.maintenance.running().filter(|_| self.generations.is_empty())
+            && let Some((node, _)) = state.new_moves(cluster, &self.spec).first()
+        {
+            return Err(Refusal::invalid("spec.pools", msg::move_during_rollout(&node.label(), &running.target())));
         }
         if cluster.spec == self.spec && self.generations.is_empty() {
             return Ok(());

@@ -33,8 +33,8 @@ impl Instruct {
         // A token created before the node was chosen as the first control plane is no longer
         // needed.
         let idle = node.bootstrap_token.clone().filter(|token| self.token.as_ref() != Some(token));
-        let pool = node.placement().and_then(|place| state.clusters.get(&place.cluster)?.spec.pool(&place.pool));
-        let labelling = pool.map(Labelling::at_registration).unwrap_or_default();
+        let labelling = node.placement().and_then(|place| state.clusters.get(&place.cluster)?.labelling_of(node));
+        let labelling = labelling.map(Labelling::at_registration).unwrap_or_default();
         if let Some(token) = self.token.as_ref().and_then(|id| state.bootstrap_tokens.get_mut(id)) {
             token.kubelet_certificates = self.certify_kubelet.then_some(0);
         }

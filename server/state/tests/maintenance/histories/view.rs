@@ -141,6 +141,7 @@ impl Cluster {
         let health = [(it.degraded, Health::BlocksAll), (it.unsafe_to_drain, Health::BlocksDrain)];
         let exemption = [(it.may_repair, Exemption::All), (it.ignores_addons, Exemption::Addons)];
         planner::Machine {
+            domain: 0,
             agent: if it.able { Agent::Ready } else { Agent::Unable },
             availability: select(availability).next().unwrap_or_default(),
             violations: select([(is_blocked, Rule::Quorum)]).collect(),

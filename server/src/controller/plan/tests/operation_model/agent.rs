@@ -176,8 +176,9 @@ impl Model {
         let (machine, state, now_ms) = (&mut self.machines[at], &mut self.world.state, self.world.now_ms);
         let enrol = Enrol { facts: machine.facts(), ..mk_enrol(&candidate, None) };
         machine.id = state.apply_command(now_ms, enrol).unwrap().node;
+        let of_worker = if self.memory.moved.contains(&at) { OTHER_POOL } else { "w" };
         let approval =
-            mk_approval(state, &machine.id, if machine.is_control_plane { "cp" } else { "w" }, &machine.name);
+            mk_approval(state, &machine.id, if machine.is_control_plane { "cp" } else { of_worker }, &machine.name);
         let cluster = Some(self.world.cluster.clone());
         state.apply_command(now_ms, ApproveNode { cluster, force: true, ..approval }).unwrap();
     }

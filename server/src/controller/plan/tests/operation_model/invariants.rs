@@ -31,6 +31,8 @@ pub(super) enum Invariant {
     Concurrency,
     /// No available worker is drained while `maxUnavailable` workers are unavailable.
     Budget,
+    /// No node's maintenance begins while a node of another rack is in maintenance.
+    Domain,
     /// Only one control plane at a time is stopped, or joins etcd.
     Exclusion,
     /// etcd never loses its quorum through Muster, unless it has too few members to restart any.
@@ -72,6 +74,9 @@ pub(super) struct Memory {
     /// The workers' `maxUnavailable`.
     pub(super) budget: usize,
     pub(super) os_updates: muster_cluster::enums::OsUpdates,
+    pub(super) has_domains: bool,
+    /// The machines that the cluster file lists in [`OTHER_POOL`].
+    pub(super) moved: BTreeSet<usize>,
     pub(super) nodes: [NodeMemory; MACHINES],
     /// The ID and the revision of the last restored etcd.
     restored: (u64, u64),
@@ -97,6 +102,8 @@ pub(super) struct NodeMemory {
     is_held: bool,
     /// Whether it is a control plane whose join waits for its new Node, which has no cordon.
     awaits_new_node: bool,
+    /// Whether it is in [`OTHER_POOL`], and the maintenance that moved it has ended.
+    is_in_other_pool: bool,
     /// When its last maintenance began.
     began_ms: u64,
     /// The IDs and creation times of its instructions.
@@ -119,7 +126,9 @@ fn waived_by(request: Option<Urgency>) -> &'static [Invariant] {
     match request {
         None => &[],
         Some(Urgency::Normal) => &[Invariant::Window],
-        Some(Urgency::Now) => &[Invariant::Window, Invariant::Pause, Invariant::Concurrency, Invariant::Budget],
+        Some(Urgency::Now) => {
+            &[Invariant::Window, Invariant::Pause, Invariant::Concurrency, Invariant::Budget, Invariant::Domain]
+        }
     }
 }
 
@@ -166,7 +175,11 @@ impl Model {
         let cycle = self.node(at).and_then(|node| node.maintenance.cycle.as_ref());
         let cycle = cycle.map(|it| (it.began_ms, it.purpose, it.step));
         let ends_join = self.instructions(at).any(|job| job.kind == JobKind::WaitReady);
+        let pool = self.node(at).and_then(Node::placement).map(|place| place.pool == OTHER_POOL);
         let memory = &mut self.memory.nodes[at];
+        if matches!(cycle, None | Some((.., Step::Held))) {
+            memory.is_in_other_pool = pool == Some(true);
+        }
         let has_new_node =
             std::mem::replace(&mut memory.awaits_new_node, ends_join && self.machines[at].is_control_plane);
         memory.awaits_work &= matches!(cycle, Some((.., Step::Draining | Step::Drained)));
@@ -185,7 +198,8 @@ impl Model {
         let fits = machine.is_control_plane || is_unavailable(at) || self.has_room(at, is_unavailable);
         let has_slot = self.has_room(at, |it| self.is_in_maintenance(it));
         let what = format!("the drain of {} ({purpose})", machine.name);
-        self.check_start(&[(Invariant::Concurrency, has_slot), (Invariant::Budget, fits)], waived, &what);
+        let checks = [(Invariant::Concurrency, has_slot), (Invariant::Budget, fits), self.check_domain(at)];
+        self.check_start(&checks, waived, &what);
         let memory = &mut self.memory.nodes[at];
         memory.awaits_work = true;
         // A removal drains again if its machine turns out to be running.
@@ -200,7 +214,7 @@ impl Model {
             return self.require(is_wanted, Invariant::Quorum, &what);
         }
         let is_alone = (0..MACHINES).all(|it| it == at || !self.is_busy_control_plane(it));
-        let checks = match impact {
+        let mut checks = match impact {
             Impact::None => return,
             Impact::Wipe => vec![(Invariant::EtcdMember, !self.is_etcd_member(at))],
             Impact::JoinEtcd => vec![(Invariant::Exclusion, is_alone)],
@@ -214,6 +228,7 @@ impl Model {
                 vec![(Invariant::Concurrency, self.has_room(at, |it| self.is_in_maintenance(it)))]
             }
         };
+        checks.extend(matches!(job.kind, JobKind::RestartKubelet | JobKind::UpdateHost).then(|| self.check_domain(at)));
         self.check_start(&checks, &self.waived_for(at, job.kind), &what);
         let memory = &mut self.memory.nodes[at];
         memory.is_leaving |= matches!(job.kind, JobKind::LeaveControlPlane | JobKind::Decommission);
@@ -255,10 +270,17 @@ impl Model {
         }
     }
 
+    fn check_domain(&self, at: usize) -> (Invariant, bool) {
+        let is_busy =
+            |it: usize| RACKS[it] != RACKS[at] && !self.memory.nodes[it].is_skipped && self.is_in_maintenance(it);
+        (Invariant::Domain, !(self.memory.has_domains && (0..MACHINES).any(is_busy)))
+    }
+
     /// Checks whether fewer than `maxUnavailable` other nodes of the pool of machine `at` count.
     fn has_room(&self, at: usize, counts: impl Fn(usize) -> bool) -> bool {
         let is_control_plane = self.machines[at].is_control_plane;
-        let pool = (0..MACHINES).filter(|it| *it != at && self.machines[*it].is_control_plane == is_control_plane);
+        let pool_of = |it: usize| (self.machines[it].is_control_plane, self.memory.nodes[it].is_in_other_pool);
+        let pool = (0..MACHINES).filter(|it| *it != at && pool_of(*it) == pool_of(at));
         let budget = if is_control_plane { 1 } else { self.memory.budget };
         pool.filter(|it| !self.memory.nodes[*it].is_skipped && counts(*it)).count() < budget
     }

@@ -13,8 +13,8 @@ use muster_cluster::{
 use muster_state::{
     command::{
         BeginSnapshot, KeyCheck, ObserveEtcdData, ObserveNodes, Publication, RecordAutomaticPlan, RecordDrain,
-        RecordHealth, RecordInspection, RecordKeyCheck, RecordNodeDeletion, RecordPublication, RecordSettings,
-        StartRollout,
+        RecordHealth, RecordInspection, RecordKeyCheck, RecordLabels, RecordNodeDeletion, RecordPublication,
+        RecordSettings, StartRollout,
     },
     maintenance::Wait,
     record::{ApiNode, ClusterHealth, Condition, SnapshotKey},
@@ -53,6 +53,7 @@ impl Model {
             self.reconcile();
             self.plan_automatically();
             self.maintain();
+            self.relabel();
         }
     }
 
@@ -154,6 +155,15 @@ impl Model {
         version.into_iter().for_each(|command| _ = self.propose(command));
         if self.world.state.settings_due(self.cluster(), started_ms).is_some() {
             self.propose(RecordSettings { cluster, started_ms, corrected: String::new() });
+        }
+    }
+
+    /// Applies the next change of labels. It takes some ticks, so that other work could overtake it.
+    fn relabel(&mut self) {
+        while (self.world.now_ms / TICK_MS).is_multiple_of(4)
+            && let Some(relabel) = self.world.state.relabel_next(self.cluster(), None)
+        {
+            assert!(self.propose(RecordLabels { cluster: self.world.cluster.clone(), relabel }));
         }
     }
 

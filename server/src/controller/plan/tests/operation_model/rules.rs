@@ -22,6 +22,7 @@ fn case(rule: Rule) -> (Invariant, Vec<Op>) {
             (Invariant::Concurrency, vec![not_ready(WORKER), not_ready(WORKER + 1), reboot(WORKER), reboot(WORKER + 1)])
         }
         Rule::Budget => (Invariant::Budget, vec![not_ready(WORKER), reboot(WORKER + 1)]),
+        Rule::Domain => (Invariant::Domain, vec![Op::RelaxLimits, Op::SetDomains, reboot(WORKER), reboot(WORKER + 1)]),
         Rule::Exclusion => (Invariant::Exclusion, vec![Op::Age(None, Certificates::Expired)]),
         Rule::Quorum => (Invariant::Quorum, vec![Op::Inject(0, Fault::PoweredOff), renew]),
         Rule::EtcdMember => (Invariant::EtcdMember, vec![Op::NetworkBoot(0), Op::Wipe(0)]),

@@ -5,6 +5,7 @@
 //! rule, say so in `Model::waived_for`.
 
 use muster_cluster::{
+    NamedNode, Pool, Role,
     artifact::{Artifact, ArtifactFile, ArtifactKind},
     configuration::encryption::Key,
     enums::OsUpdates,
@@ -104,6 +105,10 @@ pub(super) enum Op {
     OpenWindow,
     /// Raises the workers' `maxUnavailable` to 2, and their `maxFailed` to 1.
     RelaxLimits,
+    /// Labels the machines with their [`RACKS`], and makes that label the `maintenanceDomain`.
+    SetDomains,
+    /// Applies a file that lists a worker in [`OTHER_POOL`].
+    Move(usize),
     Snapshot,
     RestoreCluster(usize),
     /// Returns etcd to a snapshot that the API servers can read, without telling Muster.
@@ -156,6 +161,10 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Apply(Edit::Host)],
         vec![Op::Inject(worker, Fault::FailingJob), Op::Apply(Edit::Host)],
         vec![Op::Apply(Edit::AddKey)],
+        vec![Op::RelaxLimits, Op::SetDomains, Op::Apply(Edit::Kubelet)],
+        vec![Op::RelaxLimits, Op::SetDomains, Op::Reboot(worker, Normal)],
+        vec![Op::RelaxLimits, Op::SetDomains, Op::Apply(Edit::Host)],
+        vec![Op::Move(worker)],
         vec![Op::Join(SPARE_CONTROL_PLANE)],
         vec![Op::NetworkBoot(SPARE_WORKER)],
         vec![Op::NetworkBoot(control_plane), Op::Wipe(control_plane)],
@@ -226,11 +235,7 @@ impl Model {
             Op::RetryOperation(operation) => _ = self.propose(RetryOperation { operation, by_administrator: true }),
             Op::Join(at) => self.add_machine(at),
             Op::NetworkBoot(at) => self.boot_from_network(at),
-            Op::Wipe(at) => {
-                let (node, facts_revision) =
-                    (self.machines[at].id.clone(), self.node(at).map_or(0, |it| it.facts_revision));
-                self.propose(WipeDisk { node, disk: Some(DISK.into()), facts_revision });
-            }
+            Op::Wipe(at) => self.consent_to_wipe(at),
             Op::Renew(urgency) => self.renew(urgency),
             Op::Age(only, certificates) => self.age(only, certificates),
             Op::ExpireKubelet(at) => self.machines[at].disk.kubelet_expired = self.machines[at].disk.has_joined,
@@ -241,6 +246,8 @@ impl Model {
             Op::CancelOperation => self.cancel_operation(),
             Op::CloseWindow | Op::OpenWindow => self.memory.is_window_closed = matches!(op, Op::CloseWindow),
             Op::RelaxLimits => self.memory.budget = 2,
+            Op::SetDomains => self.memory.has_domains = true,
+            Op::Move(at) => self.move_worker(at),
             Op::Snapshot => self.snapshot(),
             Op::RestoreCluster(age) => {
                 self.restore_cluster(pick(&self.cluster().snapshots.kept, age).map_or(0, |it| it.number))
@@ -269,10 +276,35 @@ impl Model {
     pub(super) fn configure(&mut self) {
         let (spec, memory) = (&mut self.world.state.clusters.get_mut(&self.world.cluster).unwrap().spec, &self.memory);
         spec.maintenance = Vec::from_iter(memory.is_window_closed.then(|| LATER_WINDOW.to_owned()));
+        let labels = [(OTHER_POOL.to_owned(), String::new())].into();
+        spec.pools.resize(3, Pool { labels, ..Pool::new(OTHER_POOL, Role::Worker) });
+        spec.pools.iter_mut().for_each(|pool| pool.nodes.clear());
+        for (at, machine) in self.machines.iter().enumerate() {
+            let labels = memory.has_domains.then(|| ("rack".to_owned(), RACKS[at].to_owned())).into_iter().collect();
+            let pool = if memory.moved.contains(&at) { 2 } else { usize::from(!machine.is_control_plane) };
+            spec.pools[pool]
+                .nodes
+                .push(NamedNode { labels, ..NamedNode::new(NodeName::parse(&machine.name).unwrap()) });
+        }
+        spec.maintenance_domain = if memory.has_domains { "rack".to_owned() } else { String::new() };
         spec.pools.iter_mut().for_each(|pool| pool.install.os_image = OS_IMAGE.into());
         spec.pools.iter_mut().for_each(|pool| pool.os_updates = memory.os_updates);
         spec.pools[1].max_unavailable = memory.budget.into();
         spec.pools[1].max_failed = u32::from(memory.budget > 1);
+    }
+
+    fn consent_to_wipe(&mut self, at: usize) {
+        let (node, facts_revision) = (self.machines[at].id.clone(), self.node(at).map_or(0, |it| it.facts_revision));
+        self.propose(WipeDisk { node, disk: Some(DISK.into()), facts_revision });
+    }
+
+    fn move_worker(&mut self, at: usize) {
+        let before = self.memory.moved.clone();
+        self.memory.moved.insert(at);
+        self.configure();
+        if let Err(why) = self.apply(&self.accepted.clone()) {
+            (self.memory.moved, self.last_refusal) = (before, why);
+        }
     }
 
     /// Checks whether the nodes are exactly the machines that have joined, and no restore runs.
