@@ -86,7 +86,9 @@ fn refuse<'a>(packages: impl Iterator<Item = &'a Package>, problem: &str, fix: &
 /// Returns the lines of a package manager's output that explain its failure.
 fn error_lines(lines: &[String]) -> String {
     let starts = ["E: ", "Err:", "dpkg: error", "Error", "Transaction failed", "Failed"];
-    let first = lines.iter().position(|line| starts.iter().any(|start| line.starts_with(start)));
+    // dnf 4 names an unsigned package before its error.
+    let is_error = |line: &String| starts.iter().any(|start| line.starts_with(start)) || line.ends_with("not signed");
+    let first = lines.iter().position(is_error);
     let rest = lines.iter().skip(first.unwrap_or(lines.len().saturating_sub(QUOTED_MAX)));
     let quoted = rest.map(|line| Scrubber::default().foreign_line(line.trim())).filter(|line| !line.is_empty());
     quoted.take(QUOTED_MAX).collect::<Vec<_>>().join(" ")
