@@ -36,9 +36,9 @@ server = HTTPServer(("127.0.0.1", 0), Handler)
 print(server.server_port, flush=True)
 server.serve_forever()
 END
-mkfifo port
-python3 registry.py >port 2>/dev/null & server=$!
-read -r port <port
+mkfifo pipe
+python3 registry.py >pipe 2>/dev/null & server=$!
+read -r port <pipe
 mkdir -p hosts/registry.test
 printf 'server = "http://127.0.0.1:%s"\nheader.Authorization = "Basic dXNlcjp0ZXN0"\n[host]\n' "$port" >hosts/registry.test/hosts.toml
 
