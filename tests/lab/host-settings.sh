@@ -11,8 +11,10 @@
 #   drift            local changes are reported, block a rollout, and are discarded on request
 #   token-service    containerd 2 authenticates to a token service, and containerd 1.7 is refused
 #   own-runtime      a machine with its own containerd says what that would ignore, can refuse root access, and loses the settings at its removal
+#   restore          a pause holds a new password back, and a restore of an older snapshot does not bring the old one back
+#   s3               the server reaches S3 through the proxy
 set -euo pipefail
-SECTIONS=(wrong-password rotation settings rollback drift token-service own-runtime)
+SECTIONS=(wrong-password rotation settings rollback drift token-service own-runtime restore s3)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -21,13 +23,16 @@ SECTIONS=(wrong-password rotation settings rollback drift token-service own-runt
 . "$HERE/upgrade/parts.sh"
 # shellcheck source=tests/lab/bundle-helpers.sh
 . "$HERE/bundle-helpers.sh"
+# shellcheck source=tests/lab/restore-helpers.sh
+. "$HERE/restore-helpers.sh"
+! is_selected s3 || "$HERE/prepare.sh" --tool seaweedfs
 install_packages apache2-utils tinyproxy-bin
 "$HERE/prepare.sh" --mirror "${KUBERNETES#v}"
 
 NODES=(n1 n2 n3) SITE=$WORK/site PRIVATE=registry.corp.test:5000 TOKENS=tokens.corp.test:5001
 PUBLIC=$(tools_image | cut -d/ -f1)
 # The symbols need quoting in TOML and in a URL.
-PASSWORDS=("first\"$RANDOM@ \\word" "second#$RANDOM:word" "proxy-$RANDOM.word")
+PASSWORDS=("first\"$RANDOM@ \\word" "second#$RANDOM:word" "proxy-$RANDOM.word" "third-$RANDOM")
 
 # --- The site. Its services listen on the loopback interface of the lab's network.
 
@@ -177,7 +182,7 @@ test_settings() {
     | .pools[1].host = { sshKeys: [$key], packages: ["ethtool", "systemd-timesyncd"], timeServers: ["ntp.corp.test", "192.0.2.1"] }
     | .pools[2].nodes[0].host.sysctls["net.ipv4.tcp_keepalive_time"] = "300"' --arg key "$(<"$WORK/key.pub")"
   check_succeeds "the settings are rolled out" roll_out
-  check "n1's API server kept running" "$(node exec n1 pgrep -x kube-apiserver)" "$containers"
+  check_consistently 5 "n1's API server keeps running" "$containers" node exec n1 pgrep -x kube-apiserver
   node off n2; node on n2
   check "after a power cut, n2 accepts the key and the CA" "$(login n2) $(trusts n2)" "yes yes"
   check "a node's sysctl overrides the cluster's" "$(for name in "${NODES[@]}"; do sysctl_of "$name" net.ipv4.tcp_keepalive_time; done | xargs)" "600 600 300"
@@ -201,7 +206,7 @@ test_rollback() {
   check_stops "so does a value that cuts the node off" n2 'no longer reaches its API server'
   check "no sysctl is left for the next boot" "$(node exec n2 find /etc/sysctl.d -name '*muster-host*')" ""
   edit '.host.sysctls = {} | .host.packages = ["ethtoo."]'
-  check_stops "so does an unknown package" n2 'Unable to locate package ethtoo\.'
+  check_stops "so does an unknown package" n2 "cannot install ethtoo\.: .*find any package"
   edit '.host.packages = [] | .host.kernelModules = ["absent"]'
   check_stops "so does an unknown module" n2 'cannot load the kernel module absent'
   revert
@@ -216,7 +221,7 @@ test_drift() {
   check_eventually 60 "the changes are reported" yes describe_matches n3 'hosts.toml was edited.*somaxconn is 5'
   edit '.pools[2].host.sysctls["net.core.somaxconn"] = 888'
   check_fails "a rollout that would discard them is refused" roll_out
-  check_output 'would discard local changes'
+  check_output 'would discard local changes' 'somaxconn is 5. To keep this, change the host settings'
   check_succeeds "--overwrite-drift discards them" roll_out --overwrite-drift
   check "n3 has the settings" "$(sysctl_of n3 net.core.somaxconn) $(node exec n3 grep -c mine "$file")" "888 0"
   check_eventually 30 "no drift is left" none drifted
@@ -262,6 +267,41 @@ test_own-runtime() {
   revert
   check_succeeds "it is removed" muster node remove n4 --yes
   check "it has no password left" "$(node exec n4 sh -c 'find /etc/containerd/certs.d /etc/muster/proxy.env /var/lib/muster-host -type f 2>/dev/null; :')" ""
+}
+
+test_restore() {
+  local number jobs since=$EPOCHREALTIME
+  number=$(take_snapshot) jobs=$(host_jobs)
+  set_accounts first "${PASSWORDS[0]}" second "${PASSWORDS[1]}" third "${PASSWORDS[3]}"
+  echo "${PASSWORDS[3]}" >"$WORK/password"
+  edit '.host.registries[0].username = "third"'
+  muster cluster pause lab
+  muster cluster apply -f "$WORK/cluster.yaml" --yes >/dev/null
+  check_consistently 5 "a paused cluster changes no host" "" updated_since "$jobs"
+  muster cluster resume lab
+  muster wait cluster/lab --for condition=ConfigurationApplied --timeout 3m
+  set_accounts third "${PASSWORDS[3]}"
+  jobs=$(host_jobs)
+  check_succeeds "the snapshot from before the new password is restored" muster cluster restore lab --snapshot "$number" --yes
+  forget_writes_since "$since"
+  check_pull n1
+  check_pull n2
+  check_succeeds "the cluster file is applied again" roll_out
+  check_eventually 60 "the cluster has its configuration" True/Applied condition ConfigurationApplied
+  check "no node needed its settings again" "$(updated_since "$jobs")" ""
+}
+
+test_s3() {
+  background "$HERE/s3.sh" 192.0.2.1 "$WORK/s3" 2>"$WORK/s3.log"
+  retry 60 in_lab curl -s http://192.0.2.1:8333
+  in_lab iptables --append INPUT --in-interface br0 --protocol tcp --dport 8333 --jump REJECT
+  { cat "$WORK/s3/credentials"; echo "HTTP_PROXY=http://site:${PASSWORDS[2]}@192.0.2.1:3128"; } | node exec s1 install -m 600 /dev/stdin /etc/muster/server-proxy.env
+  printf '[Service]\nEnvironmentFile=/etc/muster/server-proxy.env\n' | node exec s1 install -D -m 644 /dev/stdin /etc/systemd/system/muster.service.d/proxy.conf
+  printf '[backups]\ndestination = "s3://backups/lab?endpoint=http://192.0.2.1:8333"\nrecipient = "%s"\n' \
+    "$(muster backup key "$WORK/backup.key" 2>&1 | grep -om1 'age1[a-z0-9]*')" |
+    node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl daemon-reload && systemctl restart muster'
+  check_succeeds "a backup reaches S3" retry 120 muster backup now
+  check "it went through the proxy" "$(grep -m1 -c 'CONNECT 192.0.2.1:8333' "$SITE/proxy.log")" 1
 }
 
 check_no_credentials() {

@@ -61,6 +61,8 @@ enum Direction {
     Forward,
     /// The machine had these settings before.
     Back,
+    /// The machine had these settings before, and its runtime still runs with them.
+    BackWithoutRestart,
 }
 
 /// One run from whatever the machine has to the `desired` settings.
@@ -110,21 +112,23 @@ impl Upgrade<'_> {
             self.check_host_drift(&record, &desired)?;
         }
         let had_api = self.job.kind == JobKind::UpdateHost && self.reach_api().await.is_ok();
-        let previous = record.applied.clone();
+        let (previous, was_interrupted) = (record.applied.clone(), record.is_unfinished);
         let mut outcome = Box::pin(self.converge(&mut record, &desired, Direction::Forward)).await;
         if outcome.is_ok() && had_api {
             outcome = self.await_api().await;
         }
-        if let Err(failure @ JobResult::Failed(_)) = outcome {
+        if let Err(JobResult::Failed(failure)) = outcome {
             self.reporter.line("[host] rolling back".to_owned());
-            let state = match Box::pin(self.converge(&mut record, &previous, Direction::Back)).await {
+            let is_untouched = !was_interrupted && record.needs_runtime_restart && self.host.answers(SOCKET).await;
+            let direction = if is_untouched { Direction::BackWithoutRestart } else { Direction::Back };
+            let state = match Box::pin(self.converge(&mut record, &previous, direction)).await {
                 Ok(()) => "the machine has its previous settings".to_owned(),
                 Err(JobResult::Failed(failure)) => format!("the rollback has failed too: {}", failure.message),
                 Err(stopped) => return Err(stopped),
             };
-            return Err(map_failure_message(failure, |why| {
-                format!("{}; {state}", clip(&why, MESSAGE_BYTES_MAX * 3 / 4))
-            }));
+            // A program has refused a setting.
+            let cause = if failure.cause == Cause::Unknown { Cause::InvalidConfiguration } else { failure.cause };
+            return Err(failed(cause, format!("{}; {state}", clip(&failure.message, MESSAGE_BYTES_MAX * 3 / 4))));
         }
         outcome?;
         // A server that was restored from an older backup must see that the node is ahead of it.
@@ -195,7 +199,7 @@ impl Upgrade<'_> {
         direction: Direction,
     ) -> Result<(), JobResult> {
         Convergence { job: self, record, desired, direction }.run().await?;
-        if direction == Direction::Back { self.commit_host(record, desired) } else { Ok(()) }
+        if direction == Direction::Forward { Ok(()) } else { self.commit_host(record, desired) }
     }
 
     fn commit_host(&self, record: &mut HostRecord, applied: &HostConfiguration) -> Result<(), JobResult> {
@@ -232,7 +236,7 @@ impl Convergence<'_> {
             };
             match outcome {
                 Ok(()) => self.record.stale.retain(|it| *it != subsystem),
-                Err(JobResult::Failed(_)) if self.direction == Direction::Back => {
+                Err(JobResult::Failed(_)) if self.direction != Direction::Forward => {
                     first_error = first_error.and(outcome)
                 }
                 Err(_) => return outcome,
@@ -362,22 +366,24 @@ impl Convergence<'_> {
 
     /// Restarts a running containerd if its proxy or the trust store has changed.
     async fn restart_runtime(&mut self) -> Result<(), JobResult> {
-        let job = self.job;
-        // A rollback also starts a containerd that the new settings have stopped.
-        let is_stopped = self.direction == Direction::Back
-            && job.job.kind == JobKind::UpdateHost
-            && job.host.has_program("containerd");
-        if self.record.needs_runtime_restart
-            && (job.host.answers(SOCKET).await || (is_stopped && job.uses_containerd().await))
-        {
-            match job.check_kill_mode().await {
-                // The new settings have failed at this point, so containerd still has the previous ones.
-                Err(_) if self.direction == Direction::Back && job.job.kind == JobKind::UpdateHost => {}
-                Err(refusal) if job.job.kind == JobKind::UpdateHost => return Err(refusal),
-                _ => job.restart_containerd().await?,
+        let (job, is_node) = (self.job, self.job.job.kind == JobKind::UpdateHost);
+        if !self.record.needs_runtime_restart {
+            return Ok(());
+        }
+        let is_running = job.host.answers(SOCKET).await;
+        if is_running && is_node && self.direction == Direction::Forward {
+            job.check_kill_mode().await?;
+            // Static Pods should outlive the restart, but etcd's quorum must not depend on that.
+            if job.target.control_plane {
+                job.await_other_members().await?;
             }
         }
+        // A rollback also starts a containerd that the new settings have stopped.
+        let is_needed = is_running || (is_node && job.host.has_program("containerd") && job.uses_containerd().await);
+        if is_needed && self.direction != Direction::BackWithoutRestart {
+            job.restart_containerd().await?;
+        }
         self.record.needs_runtime_restart = false;
-        Ok(())
+        self.save()
     }
 }

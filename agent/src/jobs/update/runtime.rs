@@ -15,6 +15,7 @@ use super::installed::{Binaries, Installed};
 use super::{OUTAGE_TIMEOUT, Upgrade};
 use crate::host::EntryKind;
 use crate::host::commands::first_line;
+use crate::host::content::read_text;
 use crate::jobs::kubeadm::logs;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
@@ -27,6 +28,8 @@ pub(super) const CNI_DIR: &str = "/opt/cni/bin";
 pub(super) const CHANGING: &str = "runtime";
 
 pub(super) const SOCKET: &str = "/run/containerd/containerd.sock";
+/// The directory with the state of each running container.
+const TASKS: &str = "/run/containerd/io.containerd.runtime.v2.task/k8s.io";
 /// The directory with the runtime's previous binaries and configuration, for rollback.
 const PREVIOUS: &str = "/var/lib/muster-upgrade/old/runtime";
 /// The binaries that a rollback restores.
@@ -355,6 +358,7 @@ impl Upgrade<'_> {
     pub(super) async fn restart_containerd(&self) -> Result<(), JobResult> {
         self.reporter.line("[restart] containerd".to_owned());
         self.run("systemctl", &["daemon-reload"]).await?;
+        self.repair_device_cgroups().await;
         match self.run("systemctl", &["restart", "containerd"]).await {
             Err(JobResult::Failed(failure)) => {
                 let log = logs::last_runtime_error(self.host).await;
@@ -363,6 +367,24 @@ impl Upgrade<'_> {
             }
             Err(stopped) => Err(stopped),
             Ok(_) => self.await_runtime().await,
+        }
+    }
+
+    /// Returns each container's first process to its own `devices` cgroup. With cgroup v1, systemd 257 can
+    /// move it to its Pod's. A starting containerd 1.7.24 then finds the container empty, and drops it as
+    /// leaked, so that the kubelet restarts the whole Pod.
+    async fn repair_device_cgroups(&self) {
+        for task in self.host.directories(TASKS) {
+            let pid = read_text(self.host, &format!("{TASKS}/{task}/init.pid"));
+            let cgroups = read_text(self.host, &format!("/proc/{}/cgroup", pid.trim()));
+            let path = |controller: &str| cgroups.lines().find_map(|line| Some(line.split_once(controller)?.1));
+            // The PID of a container that has exited may belong to another process.
+            if let Some(own) =
+                path(":pids:").filter(|own| own.contains(&task) && path(":devices:").is_some_and(|it| it != *own))
+            {
+                let members = format!("/sys/fs/cgroup/devices{own}/cgroup.procs");
+                drop(self.run("sh", &["-c", r#"echo "$1" >"$2""#, "sh", pid.trim(), &members]).await);
+            }
         }
     }
 

@@ -102,6 +102,9 @@ impl Difference {
             matches!(self.component, Component::KubeadmConfig | Component::KubeletConfig | Component::ProxyConfig);
         match (field, &self.value) {
             _ if self.component.is_workload() => "declare it in an add-on (docs/clusters/add-ons.md)".to_owned(),
+            _ if self.component == Component::Host => {
+                "change the host settings accordingly (docs/clusters/host-settings.md)".to_owned()
+            }
             (None, Some(_)) if self.component == Component::File => {
                 "copy the file from the node to its source in spec.files".to_owned()
             }

@@ -159,7 +159,8 @@ impl<'a> Planner<'a> {
             self.machines().any(|(_, it)| it.activity == Activity::Running(job) && !proven.contains(&it.pool));
         let mut pending: Vec<_> =
             self.pending(pass).filter(|(_, it)| it.activity == Activity::Idle && !it.is_at_work()).collect();
-        pending.sort_by_key(|(_, it)| it.is_control_plane());
+        // The settings may be what an unhealthy control plane lacks, and the others wait for its etcd member.
+        pending.sort_by_key(|(_, it)| (it.is_control_plane(), it.exemption != Exemption::All));
         for (at, machine) in pending {
             let is_canary = !proven.contains(&machine.pool);
             if is_canary && has_canary {
