@@ -36,6 +36,8 @@ test_init-settings() {
   check "the kubelet has the flag" "$(flag_of n1 kubelet system-reserved)" memory=100Mi
   before=$(count RolloutStarted muster events || true)
   restore "$(take_snapshot)" "$since"
+  problems() { local report; report=$(muster status) || echo "$report"; }
+  check_consistently 20 "the status has no problem once the restore has ended" "" problems
   wait_until_ready
   check_consistently 15 "no rollout follows the restore" "$before" count RolloutStarted muster events
   check "the kubelet still has the flag" "$(flag_of n1 kubelet system-reserved)" memory=100Mi

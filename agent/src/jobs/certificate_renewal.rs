@@ -3,13 +3,16 @@
 
 mod ca_repair;
 
+use std::time::Duration;
+
 use muster_cluster::certificates::{CertificateKind, DAY_MS};
 use muster_cluster::{Cause, JobArgument};
 
 use crate::clients::api;
-use crate::host::static_pods::{API, Pod};
-use crate::host::{Host, commands};
-use crate::jobs::kubeadm::certificates::{self, CA, Leaf};
+use crate::host::content::read_text;
+use crate::host::static_pods::{API, PODS, Pod};
+use crate::host::{Call, Host, commands};
+use crate::jobs::kubeadm::certificates::{self, CA, LEAVES, Leaf};
 use crate::jobs::kubeadm::control_plane::loopback;
 use crate::jobs::kubeadm::{Kubeadm, Scrubber, kubelet_certificate};
 use crate::jobs::update::credentials::HealthBefore;
@@ -21,6 +24,8 @@ use crate::report::JobResult;
 /// A certificate renewal restarts the API server if its loopback certificate expires within this
 /// many milliseconds. The API server generates that certificate only at startup.
 const LOOPBACK_MIN_REMAINING_MS: u64 = 180 * DAY_MS;
+/// The timeout for restarting the kubelet. systemd kills a service that has not stopped after 90 seconds.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Returns the static Pods that must restart after `renewed` were renewed. etcd and the API server
 /// reload their certificate files.
@@ -28,6 +33,26 @@ fn affected_pods(host: &dyn Host, renewed: &[Leaf]) -> Vec<Pod> {
     let is_old =
         API.process(host).is_some_and(|api| loopback(host, &api).ends_ms < host.unix_ms() + LOOPBACK_MIN_REMAINING_MS);
     is_old.then_some(API).into_iter().chain(renewed.iter().filter_map(|leaf| Pod::reading_once(leaf.file))).collect()
+}
+
+/// Fails if a static Pod needs a certificate that kubeadm cannot renew, because the file is missing or
+/// invalid.
+fn check_none_is_lost(host: &dyn Host) -> Result<(), JobResult> {
+    let manifests = PODS.map(|pod| read_text(host, &pod.manifest()));
+    let is_needed = |leaf: &Leaf| manifests.iter().any(|manifest| manifest.contains(&leaf.path()));
+    // A kubeconfig need not embed its certificate.
+    let is_lost = |leaf: &Leaf| leaf.read(host).is_none() && (leaf.key_path().is_some() || !host.exists(&leaf.path()));
+    let Some(leaf) = LEAVES.into_iter().find(|leaf| is_needed(leaf) && is_lost(leaf)) else {
+        return Ok(());
+    };
+    let phase = if leaf.key_path().is_some() { "certs" } else { "kubeconfig" };
+    let message = format!(
+        "{} is missing or invalid, so only the other certificates were renewed: restore it, or create it with \
+         `kubeadm init phase {phase} {}` and the cluster's configuration",
+        leaf.path(),
+        leaf.kubeadm_name().trim_end_matches(".conf")
+    );
+    Err(failed(Cause::InvalidConfiguration, message))
 }
 
 impl Kubeadm {
@@ -55,6 +80,7 @@ impl Kubeadm {
             self.renew_kubelet(job, reporter).await?;
         }
         let restarted = self.load_credentials(transaction, before, job, reporter).await?;
+        check_none_is_lost(host)?;
         let restarted = if restarted.is_empty() { "nothing".to_owned() } else { restarted.join(", ") };
         Ok(format!("{count} certificates renewed; restarted: {restarted}"))
     }
@@ -87,32 +113,38 @@ impl Kubeadm {
         if kubelet_certificate::expired(host).is_some() {
             return Err(failed(Cause::KubeletUnhealthy, "kubeadm did not issue a new kubelet certificate"));
         }
-        self.load_kubelet_certificate(reporter).await;
-        Ok(())
+        self.load_kubelet_certificate(reporter).await
     }
 
     /// Replaces the kubelet's client certificate with one that a server signs. It does not wait for the
     /// Node, because the control plane may be renewing its own certificates.
     pub(crate) async fn reissue_kubelet_certificate(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let JobArgument::Text(endpoint) = &job.argument else { return JobResult::Failed(job.wrong_argument()) };
         if let Err(diagnosis) = self.request_kubelet_certificate(job, reporter).await {
             return failed(diagnosis.cause, diagnosis.message);
         }
-        let JobArgument::Text(endpoint) = &job.argument else { return JobResult::Failed(job.wrong_argument()) };
         if let Err(error) = kubelet_certificate::repair_other_files(self.host.as_ref(), endpoint) {
             return failed(Cause::FilesNotWritten, format!("cannot repair the kubelet's files: {error}"));
         }
-        self.load_kubelet_certificate(reporter).await;
+        let loaded = self.load_kubelet_certificate(reporter).await;
         reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
         if kubelet_certificate::expired(self.host.as_ref()).is_some() {
             return failed(Cause::KubeletUnhealthy, "by this machine's clock, the new certificate has expired too");
         }
-        JobResult::Succeeded(done("the kubelet has a new client certificate".to_owned()))
+        loaded
+            .err()
+            .unwrap_or_else(|| JobResult::Succeeded(done("the kubelet has a new client certificate".to_owned())))
     }
 
-    async fn load_kubelet_certificate(&self, reporter: &JobReporter) {
+    async fn load_kubelet_certificate(&self, reporter: &JobReporter) -> Result<(), JobResult> {
         // Without systemd, the kubelet exits by itself within 5 minutes and is restarted.
+        if !self.host.has_program("systemctl") {
+            return Ok(());
+        }
         reporter.line("$ systemctl restart kubelet".to_owned());
-        commands::first_line(self.host.as_ref(), "systemctl", &["restart", "kubelet"]).await;
+        let restart = Call::new("systemctl", &["restart", "kubelet"], RESTART_TIMEOUT);
+        let to_failure = |why| failed(Cause::KubeletUnhealthy, format!("the kubelet has a new certificate, but {why}"));
+        commands::run_checked(self.host.as_ref(), restart).await.map(drop).map_err(to_failure)
     }
 }
 

@@ -44,6 +44,18 @@ pub(crate) fn link(condition: LinkCondition, message: &str) -> RecordApiAccess {
 }
 
 #[test]
+fn wait_for_a_first_observation_is_timed_from_the_end_of_the_outage() {
+    let mut world = World::new();
+    let mut since_ms = |reason| {
+        world.now_ms += 60_000;
+        world.done(observed(SchedulerReady, Unknown, reason, &[]));
+        cluster(&world).condition(SchedulerReady).since_ms
+    };
+    let all = ["APIUnavailable", "Forbidden", "NotObserved", "NotObserved"].map(&mut since_ms);
+    assert!(all[0] == all[1] && all[2] >= all[0] + 120_000 && all[3] == all[2], "{all:?}");
+}
+
+#[test]
 fn health_report_is_not_stored_if_only_its_message_or_timestamp_changed() {
     let mut world = World::new();
     assert_eq!(cluster(&world).condition(ApiServersReady).status, Unknown);

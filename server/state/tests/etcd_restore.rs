@@ -576,3 +576,24 @@ fn restore_uncordons_a_worker_that_was_only_drained_for_an_update() {
     let steps = [4, 5].map(|machine| world.node(&id(machine)).maintenance.cycle.as_ref().map(|cycle| cycle.step));
     assert_eq!(steps, [Some(Step::Uncordoning), Some(Step::Held)], "a node that may be partly updated stays cordoned");
 }
+
+#[test]
+fn findings_from_before_a_join_are_hidden_only_while_the_restore_needs_the_machines_data() {
+    let mut world = with_snapshot();
+    let checks = |world: &mut World, machine: u8| {
+        let mut hello = world::hello(&id(machine), world.node(&id(machine)).facts.clone());
+        hello.preflight.joined = false;
+        hello.preflight.findings = vec![muster_cluster::facts::Finding::warning("EtcdData", "seen", "delete it")];
+        world.done(RecordHello { stream: Some(STREAM), ..hello });
+        world.state.findings(world.node(&id(machine))).iter().filter(|it| it.check == "EtcdData").count()
+    };
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    end_job(&mut world, 1, JobKind::StopControlPlane, driver::done(None));
+    assert_eq!([checks(&mut world, 1), checks(&mut world, 6)], [0, 1], "machine 6 is in no cluster");
+    (2..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    assert_eq!((record(&world).stage, checks(&mut world, 1), checks(&mut world, 2)), (RestoreStage::Start, 0, 0));
+    world.report(&id(1), driver::done(None));
+    advance(&mut world);
+    assert_eq!((record(&world).stage, checks(&mut world, 2)), (RestoreStage::Rejoin, 1), "it joins as a new machine");
+}

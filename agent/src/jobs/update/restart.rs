@@ -15,6 +15,7 @@ use crate::host::commands::run_checked;
 use crate::host::content::read_text;
 use crate::host::static_pods::{API, CONTROLLER_MANAGER, ETCD, PODS, Pod, SCHEDULER};
 use crate::host::{Call, Host, PodProcess};
+use crate::instruction::JobKind;
 use crate::jobs::configuration::render;
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, kubelet_flag};
 use crate::jobs::kubeadm::logs;
@@ -95,33 +96,29 @@ async fn end_all(host: &dyn Host) -> Result<(), String> {
     Ok(())
 }
 
-/// Deletes the checkpoints of the CPU and memory managers if they were written under another policy
-/// than the configured one, because the stopped kubelet would refuse to start with them. Only the
-/// update of a drained node, or its rollback, changes a policy.
-fn remove_outdated_checkpoints(host: &dyn Host) -> Result<(), String> {
-    // Drop-in files may override the policy.
-    if kubelet_flag(host, "--config-dir").is_some() {
-        return Ok(());
-    }
+/// Returns the paths of the CPU and memory managers' checkpoints that were written under another policy
+/// than the configured one. The kubelet refuses to start with them.
+fn outdated_checkpoints(host: &dyn Host) -> Vec<String> {
     let config = crate::jobs::configuration::manifest::parse(&read_text(host, KUBELET_CONFIG));
-    for manager in ["cpu", "memory"].into_iter().filter(|_| config.is_object()) {
+    // Drop-in files may override the policy.
+    if !config.is_object() || kubelet_flag(host, "--config-dir").is_some() {
+        return Vec::new();
+    }
+    let outdated = |manager: &str| {
         let path = format!("/var/lib/kubelet/{manager}_manager_state");
-        let Ok(checkpoint) = serde_json::from_str::<serde_json::Value>(&read_text(host, &path)) else { continue };
+        let checkpoint: serde_json::Value = serde_json::from_str(&read_text(host, &path)).ok()?;
         let flag = kubelet_flag(host, &format!("--{manager}-manager-policy"));
         let policy = flag.as_deref().or(config[format!("{manager}ManagerPolicy")].as_str()).unwrap_or("none");
-        if checkpoint["policyName"].as_str().is_some_and(|name| !name.eq_ignore_ascii_case(policy)) {
-            host.remove(&path).map_err(|error| format!("cannot remove {path}: {error}"))?;
-        }
-    }
-    Ok(())
+        (!checkpoint["policyName"].as_str()?.eq_ignore_ascii_case(policy)).then_some(path)
+    };
+    ["cpu", "memory"].into_iter().filter_map(outdated).collect()
 }
 
 async fn start_kubelet(host: &dyn Host) -> Result<(), String> {
-    let removed = remove_outdated_checkpoints(host);
     let reloaded = systemctl(host, &["daemon-reload"]).await;
     systemctl(host, &["start", "kubelet"]).await?;
     host.remove(STOPPED).map_err(|error| format!("cannot remove {STOPPED}: {error}"))?;
-    removed.and(reloaded)
+    reloaded
 }
 
 /// Terminates the processes listed in [`STOPPED`] and starts the kubelet.
@@ -146,6 +143,7 @@ impl Upgrade<'_> {
         pods: &[Pod],
         change: impl Future<Output = Result<(), JobResult>>,
     ) -> Result<Restarted, JobResult> {
+        self.check_checkpoints().await?;
         let mut names: Vec<&str> = pods.iter().map(|pod| pod.name).collect();
         if pods.contains(&ETCD) && !pods.contains(&API) {
             names.push(API.name);
@@ -163,7 +161,8 @@ impl Upgrade<'_> {
         let changed = async {
             systemctl(self.host, &["stop", "kubelet"]).await.map_err(to_failure)?;
             mark(self.host.pod_processes(&names).iter().map(|it| it.pid.to_string() + " ").collect())?;
-            change.await
+            change.await?;
+            self.remove_outdated_checkpoints()
         }
         .await;
         if changed.is_err() {
@@ -174,6 +173,30 @@ impl Upgrade<'_> {
         let restarted = Restarted { leases, ..self.observe_start() };
         let started = start_kubelet(self.host).await;
         changed.and(started.and(ended).map_err(to_failure)).map(|()| restarted)
+    }
+
+    fn is_drained(&self) -> bool {
+        matches!(self.job.kind, JobKind::UpdateKubelet | JobKind::LeaveControlPlane)
+    }
+
+    /// Deletes the outdated checkpoints of a drained node. On any other, running containers would lose
+    /// their assigned CPUs and memory.
+    fn remove_outdated_checkpoints(&self) -> Result<(), JobResult> {
+        let paths = if self.is_drained() { outdated_checkpoints(self.host) } else { Vec::new() };
+        paths.iter().try_for_each(|path| self.host.remove(path).map_err(write_failure(path)))
+    }
+
+    /// Fails if the running kubelet would not start again, because a manager's policy was edited by hand.
+    async fn check_checkpoints(&self) -> Result<(), JobResult> {
+        let Some(path) = outdated_checkpoints(self.host).pop().filter(|_| !self.is_drained()) else { return Ok(()) };
+        if systemctl(self.host, &["is-active", "kubelet"]).await.is_err() {
+            return Ok(());
+        }
+        let message = format!(
+            "the kubelet would not start again, because its configuration has another policy than {path}: revert \
+             the edit, or drain the node, delete that file and restart the kubelet"
+        );
+        Err(failed(Cause::LocalChanges, message))
     }
 
     /// Completes an interrupted restart of static Pods, even if the kubelet has been started again

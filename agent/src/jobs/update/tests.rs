@@ -98,7 +98,8 @@ async fn execute_argument(
         state_dir: "/nowhere".into(),
         stop: CancellationToken::new(),
     };
-    let reporter = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0);
+    let reporter = JobReporter::new(job.key.clone(), tokio::sync::mpsc::channel(1).0)
+        .with_signer(Some(Arc::new(credentials::Signer)));
     match Box::pin(kubeadm.execute(job, &reporter)).await {
         JobResult::Succeeded(_) => Ok(()),
         JobResult::Failed(failure) => Err(failure),

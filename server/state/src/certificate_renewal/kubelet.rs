@@ -59,7 +59,9 @@ impl State {
 
     /// Checks whether `node` needs a new kubelet certificate, and has no backoff to wait for.
     pub(crate) fn is_kubelet_repair_due(&self, node: &Node, now_ms: u64) -> bool {
-        node.lacks_kubelet_certificate()
+        // A repair that fails after writing the certificate ends the finding, but has not restarted the kubelet.
+        let has_failed = node.last_kubelet_repair().is_some_and(|job| job.state == JobState::Failed);
+        (node.lacks_kubelet_certificate() || has_failed)
             && self.why_kubelet_is_not_repaired(node).is_none()
             && node.last_kubelet_repair().is_none_or(|job| !job.is_open() && now_ms >= job.retry_at_ms())
     }

@@ -6,6 +6,7 @@ pub(crate) mod update_cluster;
 use muster_cluster::condition::ConditionStatus;
 use serde::{Deserialize, Serialize};
 
+use super::conditions::NOT_OBSERVED;
 use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     command::sweep,
@@ -205,7 +206,9 @@ impl RecordHealth {
             if old.is_some_and(|old| old.is_equivalent(&new)) {
                 continue;
             }
-            new.since_ms = old.filter(|old| old.status == new.status).map_or(context.now_ms, |old| old.since_ms);
+            // The wait for a first observation does not continue the outage before it, as of a restore.
+            let continues = |old: &&Condition| old.status == new.status && new.reason != NOT_OBSERVED;
+            new.since_ms = old.filter(continues).map_or(context.now_ms, |old| old.since_ms);
             // One outage makes most conditions Unknown, so only its cause gets an event.
             let was_false = old.is_some_and(|old| old.status == ConditionStatus::False);
             let is_false = new.status == ConditionStatus::False;

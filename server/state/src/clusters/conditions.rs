@@ -16,6 +16,9 @@ use crate::{
     record::{Cluster, Condition, LinkCondition, Node},
 };
 
+/// The reason of a condition whose probe has no result yet.
+pub(super) const NOT_OBSERVED: &str = "NotObserved";
+
 impl Cluster {
     /// Returns the cluster's condition of the given kind, as last observed by the leader.
     pub fn condition(&self, kind: ClusterCondition) -> Condition {
@@ -51,7 +54,7 @@ impl Cluster {
 }
 
 fn not_observed() -> Condition {
-    Condition::new(Unknown, "NotObserved", "it has not been observed yet")
+    Condition::new(Unknown, NOT_OBSERVED, "it has not been observed yet")
 }
 
 impl State {

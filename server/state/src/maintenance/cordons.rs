@@ -26,17 +26,6 @@ impl State {
         cycles.map(|cycle| cycle.step_ms).chain(cluster.maintenance.cordon_check.map(|check| check.since_ms)).max()
     }
 
-    /// Drains a control plane again that was drained before its join, because its Node is new.
-    pub(crate) fn drain_rejoined(&mut self, id: &NodeId) {
-        let Some(node) = self.nodes.get_mut(id).filter(|node| node.is_control_plane()) else { return };
-        let joined_ms = node.steps.iter().find(|step| step.kind.ends_join()).map_or(0, |step| step.finished_ms);
-        let held = node.maintenance.cycle.as_mut().filter(|it| it.step == Step::Held && it.step_ms <= joined_ms);
-        if let Some(cycle) = held {
-            cycle.enter(Step::Draining, self.now_ms);
-            self.node_event(false, Reason::MaintenanceStarted, msg::drained_again_after_restore(), id);
-        }
-    }
-
     /// Completes the pending check with the Nodes that a node sync has listed.
     pub(super) fn note_cordons(&mut self, id: &ClusterId, found: &Drained, started_ms: u64) {
         let record = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance);

@@ -51,6 +51,21 @@ fn each_repair_allows_one_certificate_for_its_own_node_and_repeats_back_off() {
 }
 
 #[test]
+fn repair_that_was_interrupted_after_the_signature_is_repeated_although_the_finding_has_ended() {
+    let mut fleet = Fleet::new();
+    fleet.report(4, OLD, &[KUBELET_CERTIFICATE]);
+    let job = fleet.repair().unwrap();
+    assert!(fleet.issue(4));
+    fleet.report(4, OLD, &[]);
+    assert!(!fleet.issue(4), "the restarted agent runs the job again");
+    fleet.end(&job, failed("the kubelet's client certificate was not issued"));
+    let retry = fleet.repair().unwrap();
+    assert!(fleet.issue(4));
+    fleet.end(&retry, done(None));
+    assert_eq!(fleet.repair(), None);
+}
+
+#[test]
 fn locked_node_gets_no_certificate_even_if_its_repair_has_begun() {
     let mut fleet = Fleet::new();
     fleet.report(4, OLD, &[KUBELET_CERTIFICATE]);

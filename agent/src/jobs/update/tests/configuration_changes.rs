@@ -177,6 +177,22 @@ async fn patch_that_a_manual_upgrade_dropped_is_reported_as_drift_until_it_is_ov
 }
 
 #[tokio::test(start_paused = true)]
+async fn checkpoint_of_another_cpu_manager_policy_is_deleted_only_on_a_drained_node() {
+    const CHECKPOINT: &str = "/var/lib/kubelet/cpu_manager_state";
+    let (host, _) = mk_adopted();
+    host.world().write(CHECKPOINT, r#"{"policyName":"none"}"#);
+    host.world().write(SETTINGS, r#"{"cpuManagerPolicy":"static"}"#);
+    let failure = Generation::with_audit(1, "one").run(&host, UpdateControlPlane).await.unwrap_err();
+    assert!(failure.cause == Cause::LocalChanges && failure.message.contains(CHECKPOINT), "{failure:?}");
+    assert!(host.exists(CHECKPOINT) && !host.exists(POLICY) && take_signals(&host).is_empty());
+
+    host.world().write(SETTINGS, "{}");
+    let generation = Generation { number: 2, pool: json!({ "cpuManagerPolicy": "static" }), ..Generation::default() };
+    generation.run(&host, UpdateKubelet).await.unwrap();
+    assert!(!host.exists(CHECKPOINT));
+}
+
+#[tokio::test(start_paused = true)]
 async fn kubelet_change_applies_the_pool_patch_and_flags_without_restarting_static_pods() {
     let (host, _) = mk_adopted();
     host.world().write(KUBELET_FLAGS, "KUBELET_KUBEADM_ARGS=\"--node-ip=::1\"\n");

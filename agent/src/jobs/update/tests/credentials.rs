@@ -8,13 +8,25 @@ use muster_cluster::certificates::RenewalSettings;
 use super::configuration_changes::{Generation, mk_adopted, take_signals};
 use super::scripted::{mk_certificate, mk_kubeconfig};
 use super::*;
+use crate::clients::kubelet_signer::KubeletSigner;
 use crate::host::static_pods::API;
-use crate::instruction::JobKind::{ReconcileControlPlane, RenewCertificates};
+use crate::instruction::JobKind::{ReconcileControlPlane, ReissueKubeletCertificate, RenewCertificates};
 
 const CERTIFICATE: &str = "/etc/kubernetes/pki/apiserver.crt";
 const KEY: &str = "/etc/kubernetes/pki/apiserver.key";
 const SCHEDULER_CONF: &str = "/etc/kubernetes/scheduler.conf";
 const BOTH_RESTARTS: [&str; 2] = ["TERM kube-controller-manager", "TERM kube-scheduler"];
+
+/// A server that answers every request with a certificate.
+#[derive(Debug)]
+pub(super) struct Signer;
+
+#[async_trait::async_trait]
+impl KubeletSigner for Signer {
+    async fn sign(&self, _: u32, _: Vec<u8>) -> Result<Vec<u8>, tonic::Status> {
+        Ok(rcgen::generate_simple_self_signed([]).unwrap().cert.der().to_vec())
+    }
+}
 
 /// Returns a control plane whose kubeconfigs trust 2 CAs, and their bundle in base64.
 fn mk_control_plane() -> (Arc<Scripted>, String) {
@@ -134,4 +146,34 @@ async fn renewal_neither_finishes_nor_discards_an_interrupted_update() {
         }
     }
     panic!("no crash point leaves the update open");
+}
+
+#[tokio::test(start_paused = true)]
+async fn renewal_fails_after_renewing_the_others_if_a_static_pod_lacks_a_certificate() {
+    const PEER: &str = "/etc/kubernetes/pki/etcd/peer.crt";
+    for content in [None, Some("half")] {
+        let (host, _) = mk_control_plane();
+        let manifest = host.world().file(&ETCD.manifest());
+        let command = format!(r#""command":["--peer-cert-file={PEER}"],"image""#);
+        host.world().write(&ETCD.manifest(), &manifest.replace(r#""image""#, &command));
+        content.iter().for_each(|content| host.world().write(PEER, content));
+        let before = credentials(&host);
+        let message = run(&host, RenewCertificates).await.unwrap_err().message;
+        assert!(message.starts_with(PEER) && message.contains("`kubeadm init phase certs etcd-peer`"), "{message}");
+        assert!(credentials(&host).iter().zip(&before).all(|(new, old)| new != old));
+        assert_eq!(take_signals(&host), BOTH_RESTARTS);
+        host.world().write(PEER, &mk_certificate(&[]));
+        run(&host, RenewCertificates).await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn reissue_of_the_kubelet_certificate_fails_if_the_kubelet_is_not_restarted() {
+    let (host, _) = mk_machine(false);
+    let (kubeadm, endpoint) = (Kubeadm::new(host.clone()), JobArgument::Text("192.0.2.11:6443".to_owned()));
+    let reissue = || execute_argument(&kubeadm, ReissueKubeletCertificate, endpoint.clone(), Payload::default());
+    reissue().await.unwrap();
+    host.world().refusal = Some(("restart kubelet", "Unit kubelet.service is masked."));
+    let failure = reissue().await.unwrap_err();
+    assert!(failure.cause == Cause::KubeletUnhealthy && failure.message.contains("is masked"), "{failure:?}");
 }

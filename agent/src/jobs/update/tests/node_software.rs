@@ -322,7 +322,9 @@ async fn broken_containerd_is_rolled_back_even_after_a_power_cut() {
         host.world().cut_power();
         was_down |= running_containerd(&host).is_none();
         let failure = execute(&host, UpdateKubelet, &target).await.unwrap_err();
-        assert!(failure.message.contains("; the previous containerd is running again"), "{changes}: {failure:?}");
+        // The machine's failing checks follow the job's own message.
+        let own = failure.message.split("; the check ").next().unwrap();
+        assert!(own.ends_with("; the previous containerd is running again"), "{changes}: {failure:?}");
         assert_eq!(host.world().stock().started, before, "{changes}");
         assert_eq!(["/usr/local/bin/ctr", "/usr/bin/kubelet"].map(|path| host.world().file(path)), ["1.7", OLD]);
         if !has_crashed {

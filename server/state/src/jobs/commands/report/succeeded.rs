@@ -1,6 +1,7 @@
 use super::ReportedJob;
 use crate::{
     ClusterId, NodeId, Reason, State,
+    maintenance::record::Restored,
     message::msg,
     record::{BootstrapTokenState, EtcdMember, JobKind, LockKind, Placement, Role},
 };
@@ -13,14 +14,17 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, members: &[EtcdMemb
         node.end_return(at.now_ms);
     }
     let token = node.has_joined().then(|| node.bootstrap_token.clone()).flatten();
+    let is_held = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.hold.is_some());
     let place = node.placement().cloned();
     let text = msg::step_completed(&at.kind.step_id(), &at.elapsed_ms);
     state.node_event(false, Reason::StepDone, text, at.node);
     token.iter().for_each(|token| state.revoke_bootstrap_token(token));
-    if at.kind == JobKind::WaitReady {
-        state.drain_rejoined(at.node);
-    }
     if let Some(place) = place {
+        let is_rejoining = state.clusters.get(&place.cluster).is_some_and(|it| it.restore.is_some());
+        if at.kind == JobKind::WaitReady && place.role == Role::ControlPlane && is_held && is_rejoining {
+            // The kubelet has registered a new Node, which has no cordon.
+            state.request_cordon_check(&place.cluster, Restored::Cluster);
+        }
         unblock_others(state, at, &place, members);
     }
 }
