@@ -31,6 +31,9 @@ pub(crate) const DIRECTORY: &str = "/etc/kubernetes/muster";
 /// The file that stores the expected content of the node's files, for drift detection. It includes
 /// manifests, which may contain secrets, so only root can read it.
 pub(crate) const BASELINE: &str = "/etc/kubernetes/muster/baseline.json";
+/// The placeholder that is reported as a digest after an interrupted update. It matches no real digest,
+/// so the server updates the node again.
+const UNFINISHED: &str = "unfinished";
 
 /// The group of components on a node that one update job changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

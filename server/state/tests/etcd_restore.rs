@@ -584,7 +584,8 @@ fn findings_from_before_a_join_are_hidden_only_while_the_restore_needs_the_machi
         let mut hello = world::hello(&id(machine), world.node(&id(machine)).facts.clone());
         hello.preflight.joined = false;
         hello.preflight.findings = vec![muster_cluster::facts::Finding::warning("EtcdData", "seen", "delete it")];
-        world.done(RecordHello { stream: Some(STREAM), ..hello });
+        let stream = world.node(&id(machine)).placement().map(|_| STREAM);
+        world.done(RecordHello { stream, ..hello });
         world.state.findings(world.node(&id(machine))).iter().filter(|it| it.check == "EtcdData").count()
     };
     world.done(restore(&[]));

@@ -106,7 +106,7 @@ impl HostRecord {
 
     /// Returns the digest to report.
     pub(crate) fn digest(&self) -> &str {
-        if self.is_unfinished { super::report::UNFINISHED } else { &self.applied.digest }
+        if self.is_unfinished { super::UNFINISHED } else { &self.applied.digest }
     }
 
     /// Returns the paths of the agent's files that someone has edited.

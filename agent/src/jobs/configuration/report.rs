@@ -15,7 +15,7 @@ use super::encryption::fingerprints;
 use super::host::HostRecord;
 use super::render::{ConfigMaps, Renderer};
 use super::transaction::{TRANSACTION, Transaction};
-use super::{BASELINE, Scope, applied, delivered_files, kubeconfigs, manifest};
+use super::{BASELINE, Scope, UNFINISHED, applied, delivered_files, kubeconfigs, manifest};
 use crate::clients::api::{self, Request};
 use crate::host::change_hash;
 use crate::host::content::read_text;
@@ -28,10 +28,6 @@ use crate::report::JobResult;
 /// The timeout for reading a ConfigMap. It is short, because the agent connects to a server only
 /// after the preflight checks.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// The placeholder that is reported as the digest of the control plane's or the kubelet's
-/// configuration after an interrupted update. It matches no real digest, so the server updates the
-/// node again.
-pub(super) const UNFINISHED: &str = "unfinished";
 
 /// Fails if kubeadm is of another minor version than the node's API server, as after a restore in the
 /// middle of an upgrade. The manifests that it renders would then differ without any local change.

@@ -86,7 +86,8 @@ fn failed_or_malformed_download_ends_only_its_node_without_a_drain() {
         assert!(request.canary);
         fleet.end(&job, downloaded(LIBC));
         fleet.run();
-        assert_eq!((fleet.jobs(JobKind::Patch), outcome(&fleet.world, Kind::Patch).as_str()), (vec![id(5)], "Failed"));
+        assert_eq!(fleet.jobs(JobKind::Patch), [id(5)]);
+        assert_failed(&fleet.world, Kind::Patch, "did not complete on workers-n04node: ");
     }
 }
 

@@ -41,9 +41,9 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 #[test]
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
     let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
-        node deny, node describe, node drain, node import, node list, node lock, node reboot, node remove, node replace, \
-        node restart-kubelet, node retry, node skip, node uncordon, node unlock, node wipe-disk, lock release, lock list, token create, \
-        token list, wait";
+        node deny, node describe, node drain, node import, node list, node lock, node patch, node reboot, node remove, \
+        node replace, node restart-kubelet, node retry, node skip, node uncordon, node unlock, node wipe-disk, \
+        lock release, lock list, token create, token list, wait";
     check("--cluster other", true, selecting);
 }
 
