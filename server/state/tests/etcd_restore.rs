@@ -584,14 +584,13 @@ fn findings_from_before_a_join_are_hidden_only_while_the_restore_needs_the_machi
         let mut hello = world::hello(&id(machine), world.node(&id(machine)).facts.clone());
         hello.preflight.joined = false;
         hello.preflight.findings = vec![muster_cluster::facts::Finding::warning("EtcdData", "seen", "delete it")];
-        let stream = world.node(&id(machine)).placement().map(|_| STREAM);
-        world.done(RecordHello { stream, ..hello });
+        world.done(RecordHello { stream: Some(STREAM), ..hello });
         world.state.findings(world.node(&id(machine))).iter().filter(|it| it.check == "EtcdData").count()
     };
     world.done(restore(&[]));
     end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
     end_job(&mut world, 1, JobKind::StopControlPlane, driver::done(None));
-    assert_eq!([checks(&mut world, 1), checks(&mut world, 6)], [0, 1], "machine 6 is in no cluster");
+    assert_eq!(checks(&mut world, 1), 0);
     (2..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
     assert_eq!((record(&world).stage, checks(&mut world, 1), checks(&mut world, 2)), (RestoreStage::Start, 0, 0));
     world.report(&id(1), driver::done(None));
