@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Change, NodeId, NodeName, Reason, State,
+    Change, ClusterId, NodeId, NodeName, Reason, State,
     message::msg,
     record::{ApprovalStatus, Cluster, ClusterSpec, Labelling, Node, Pool},
 };
@@ -90,6 +90,26 @@ impl State {
         let new = moves.filter(|(name, pool)| cluster.configuration.moves.get(name) != Some(pool));
         let new = new.filter_map(|(name, pool)| Some((self.node_named(&cluster.id, &name)?, spec.pool(&pool)?)));
         new.filter(|(node, _)| node.has_joined()).collect()
+    }
+
+    /// Returns the nodes that the running rollout moves, and that `spec` leaves in their pools.
+    pub(crate) fn withdrawn_moves<'a>(&'a self, cluster: &'a Cluster, spec: &ClusterSpec) -> Vec<&'a Node> {
+        if cluster.configuration.moves.is_empty() || cluster.rolling_generation().is_none() {
+            return Vec::new();
+        }
+        let moves = self.moves_for(cluster, spec);
+        let names = cluster.configuration.moves.keys().filter(|name| !moves.contains_key(*name));
+        names.filter_map(|name| self.node_named(&cluster.id, name)).filter(|node| node.has_joined()).collect()
+    }
+
+    /// Makes the running rollout begin again on a node that may have some of another pool's settings.
+    pub(crate) fn withdraw_move(&mut self, cluster: &ClusterId, id: &NodeId) {
+        let Some(node) = self.nodes.get_mut(id) else { return };
+        node.maintenance.done.clear();
+        node.abandon_update(self.now_ms);
+        self.changes.push(Change::Node(id.clone()));
+        self.refresh_node(id);
+        self.record_maintenance_progress(cluster);
     }
 
     /// Puts a node that has applied its target pool's settings into that pool.

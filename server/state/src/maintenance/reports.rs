@@ -380,6 +380,15 @@ impl Node {
         }
     }
 
+    /// Ends the node's update, so that another can take its place.
+    pub(crate) fn abandon_update(&mut self, now_ms: u64) {
+        // A failed update was rolled back, so the node must not stay cordoned. If it is not Ready,
+        // it still counts against its pool's budget.
+        let cycle = self.maintenance.cycle.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
+        cycle.into_iter().for_each(|cycle| cycle.leave(now_ms));
+        self.leave_upgrade(msg::cancelled(), now_ms);
+    }
+
     /// Removes the node from the upgrade. A node that may be partly upgraded stays cordoned, and a
     /// job that may be running is allowed to finish.
     pub(crate) fn leave_upgrade(&mut self, why: Message, now_ms: u64) {

@@ -1,6 +1,6 @@
 //! Tests of rolling out configuration generations.
 
-use muster_cluster::configuration::Settings;
+use muster_cluster::{NamedNode, configuration::Settings};
 use muster_state::{maintenance::record::RolloutOptions, record::Generation};
 
 use super::*;
@@ -47,6 +47,14 @@ impl Fleet {
 
     pub(super) fn roll_out(&mut self, specs: &[ClusterSpec]) {
         self.world.done(self.update(specs));
+    }
+
+    /// Returns the command that lists only this machine in the last pool, and rolls that out.
+    fn list_in_last_pool(&self, machine: Option<u8>) -> UpdateCluster {
+        let entry = |machine| NamedNode::new(self.world.node(&id(machine)).placement().unwrap().name.clone());
+        let mut spec = self.cluster().spec.clone();
+        spec.pools.last_mut().unwrap().nodes = Vec::from_iter(machine.map(entry));
+        UpdateCluster { rollout: Some(upgrade(&[])), ..UpdateCluster::new("c1".into(), self.cluster().revision, spec) }
     }
 
     fn published(&self) -> u64 {
@@ -260,4 +268,32 @@ fn configuration_change_is_rolled_out_before_a_version_upgrade_that_was_requeste
     assert!(fleet.done.iter().all(|(.., argument)| argument.update_target().unwrap().version == NEW));
     assert_eq!((fleet.jobs(UpdateControlPlane).len(), fleet.jobs(UpdateKubelet).len()), (3, 5));
     assert_eq!(fleet.reason(), "Applied");
+}
+
+#[test]
+fn move_that_is_withdrawn_during_its_drain_reverts_the_host_settings() {
+    let mut fleet = configured();
+    fleet.has_budget = true;
+    fleet.send_hello(&id(4), OLD, |hello| hello.preflight.host_digest = "before".into());
+    fleet.world.done(fleet.list_in_last_pool(Some(4)));
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::UpdateHost), fleet.step(&id(4))), (vec![id(4)], Some(Step::Draining)));
+    fleet.send_hello(&id(4), OLD, |hello| hello.preflight.host_digest = "moved".into());
+    fleet.world.done(fleet.list_in_last_pool(None));
+    fleet.run();
+    assert_eq!((fleet.jobs(JobKind::UpdateHost), fleet.step(&id(4))), (vec![id(4), id(4)], None));
+    assert_eq!(fleet.reason(), "Applied");
+}
+
+#[test]
+fn move_can_be_withdrawn_once_its_job_has_failed_which_ends_the_rollout() {
+    let mut fleet = configured();
+    fleet.world.done(fleet.list_in_last_pool(Some(4)));
+    let job = fleet.run_to(&id(4), UpdateKubelet);
+    assert!(fleet.world.apply(fleet.list_in_last_pool(None)).is_err());
+    fleet.end(&job, failed("unknown cipher"));
+    fleet.world.done(fleet.list_in_last_pool(None));
+    fleet.run();
+    assert_eq!((fleet.reason().as_str(), fleet.step(&id(4))), ("Applied", None));
+    assert_eq!(fleet.world.node(&id(4)).placement().unwrap().pool, "workers");
 }

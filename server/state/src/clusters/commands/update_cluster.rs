@@ -6,11 +6,11 @@ use sha2::{Digest as _, Sha256};
 
 use crate::enrolment::commands::enrol::correct_queue;
 use crate::{
-    ClusterId, NodeName, NodeTokens, Reason, Refusal, State,
+    ClusterId, NodeId, NodeName, NodeTokens, Reason, Refusal, State,
     command::StartRollout,
     limits,
     message::msg,
-    record::{Cluster, ClusterSpec, Generation, TokenStatus},
+    record::{Cluster, ClusterSpec, Generation, Node, TokenStatus},
     state::Context,
 };
 
@@ -104,6 +104,7 @@ impl UpdateCluster {
         self.check_spec()?;
         self.check(state)?;
         let configuration = self.preview(state)?.configuration;
+        let withdrawn: Vec<NodeId> = self.withdrawn_moves(state).iter().map(|node| node.id.clone()).collect();
         let Self { id, spec, tokens, rollout, .. } = self;
         state.end_outdated_wipe_consents(&id, &spec);
         let virtual_ips = state.virtual_ips_to_remember(state.cluster(&id)?);
@@ -121,6 +122,7 @@ impl UpdateCluster {
             correct_queue(state);
             state.touch_cluster(&id);
         }
+        withdrawn.iter().for_each(|node| state.withdraw_move(&id, node));
         rollout.into_iter().for_each(|rollout| rollout.start(state, context.now_ms));
         state.store_node_tokens(&id, tokens, context);
         state.end_pause(&id, crate::PauseReason::Restored);
@@ -139,6 +141,12 @@ impl UpdateCluster {
             }
         }
         Ok(cluster)
+    }
+
+    /// Returns the nodes whose move this update withdraws from a rollout that continues.
+    fn withdrawn_moves<'a>(&self, state: &'a State) -> Vec<&'a Node> {
+        let cluster = state.clusters.get(&self.id).filter(|_| self.generations.is_empty());
+        cluster.map(|cluster| state.withdrawn_moves(cluster, &self.spec)).unwrap_or_default()
     }
 
     fn check_generations(&self, state: &State, cluster: &Cluster) -> Result<(), Refusal> {
@@ -180,6 +188,12 @@ impl UpdateCluster {
             && let Some((node, _)) = state.new_moves(cluster, &self.spec).first()
         {
             return Err(Refusal::invalid("spec.pools", msg::move_during_rollout(&node.label(), &running.target())));
+        }
+        // The result of a job with the other pool's settings must not count afterwards.
+        let is_busy = |node: &&Node| node.maintenance_job().is_some_and(|job| !job.kind.prepares_update());
+        if let Some(node) = self.withdrawn_moves(state).into_iter().find(is_busy) {
+            let problem = msg::detail(&node.label(), &msg::maintenance_job_running());
+            return Err(Refusal::WrongPhase { phase: node.phase, problem });
         }
         if cluster.spec == self.spec && self.generations.is_empty() {
             return Ok(());

@@ -213,11 +213,7 @@ fn end_running_rollout(state: &mut State, id: &ClusterId) {
     state.end_operations(id, |operation| operation.kind == kind, &Outcome::Failed(text.clone()));
     for id in state.nodes_of(id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
         let Some(node) = state.nodes.get_mut(&id) else { continue };
-        // A failed update was rolled back, so the node must not stay cordoned. If it is not Ready,
-        // it still counts against its pool's budget.
-        let cycle = node.maintenance.cycle.as_mut().filter(|it| it.purpose == Purpose::Update && it.is_at_work());
-        cycle.into_iter().for_each(|cycle| cycle.leave(now_ms));
-        node.leave_upgrade(msg::cancelled(), now_ms);
+        node.abandon_update(now_ms);
     }
     state.event(false, Reason::RolloutEnded, text, Some(id.clone()), None);
     state.refresh_cluster(id);
