@@ -149,3 +149,15 @@ fn automatic_patch_starts_in_a_window_at_most_once_a_day_and_drains_no_current_n
     }
     assert!(newest(&fleet.world, Kind::Patch).targets.keys().eq(&[id(4), id(5)]) && fleet.done.is_empty());
 }
+
+#[test]
+fn rollout_starts_while_a_node_installs_its_updates_and_the_other_nodes_wait_for_it() {
+    let mut fleet = Fleet::with_downloads();
+    let job = fleet.run_to(&id(4), JobKind::Patch);
+    fleet.world.done(upgrade(&[NEW]));
+    fleet.end(&job, result(PatchResult::default()));
+    fleet.run_to(&id(5), JobKind::Patch);
+    assert_eq!((fleet.cluster().maintenance.running(), fleet.jobs(JobKind::UpdateKubelet).len()), (None, 5));
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::Patch), "Succeeded");
+}

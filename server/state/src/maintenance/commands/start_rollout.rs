@@ -88,7 +88,8 @@ impl StartRollout {
         let is_at_work = |node: &&Node| {
             let own = &node.maintenance;
             let has_update = own.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
-            node.maintenance_job().is_some_and(|job| job.kind != JobKind::Reboot && !job.kind.prepares_update())
+            node.maintenance_job()
+                .is_some_and(|job| !matches!(job.kind, JobKind::Reboot | JobKind::Patch) && !job.kind.prepares_update())
                 || (has_update && own.failure.is_none())
         };
         let busy = state.nodes_of(&cluster.id).find(is_at_work);
