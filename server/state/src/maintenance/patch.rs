@@ -246,6 +246,19 @@ impl State {
         Some(())
     }
 
+    /// Removes the runtime from the pending patch of a node that has just been upgraded, and of its group.
+    /// That runtime is from the former version's bundle, and would downgrade the node.
+    pub(super) fn drop_patch_runtime(&mut self, id: &NodeId) -> Option<()> {
+        let patch = self.pending_patch_mut(id)?.patch.as_deref_mut()?;
+        let (index, _) = *patch.nodes.get(id)?;
+        patch.groups.get_mut(index).filter(|group| !group.files.is_empty())?.files.clear();
+        // An agent installs the files that its last download has named.
+        for (_, stage) in patch.nodes.values_mut().filter(|it| **it == (index, PatchStage::Queued)) {
+            *stage = PatchStage::Download;
+        }
+        Some(())
+    }
+
     /// Returns the request for the cycle that installs `node`'s updates, if it is that node's turn.
     pub(super) fn patch_request(&self, cluster: &Cluster, node: &Node) -> Option<Request> {
         let member = self.patch_member(node).filter(|it| it.stage == PatchStage::Queued)?;

@@ -80,6 +80,8 @@ impl State {
         }
         if job.kind == JobKind::UpdateKubelet && job.argument().update_target().is_some_and(|it| it.generation != 0) {
             self.complete_move(&job.node);
+        } else if job.kind == JobKind::UpdateKubelet {
+            self.drop_patch_runtime(&job.node);
         }
     }
 

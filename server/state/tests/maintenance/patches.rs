@@ -2,7 +2,10 @@
 
 use muster_cluster::{
     enums::OsUpdates,
-    maintenance::patch::{Patch, PatchResult},
+    maintenance::{
+        patch::{Patch, PatchResult},
+        upgrade::NamedFile,
+    },
 };
 use muster_state::operation::Kind;
 
@@ -160,4 +163,16 @@ fn rollout_starts_while_a_node_installs_its_updates_and_the_other_nodes_wait_for
     assert_eq!((fleet.cluster().maintenance.running(), fleet.jobs(JobKind::UpdateKubelet).len()), (None, 5));
     fleet.run();
     assert_eq!(outcome(&fleet.world, Kind::Patch), "Succeeded");
+}
+
+#[test]
+fn patch_that_has_waited_for_an_upgrade_does_not_install_the_runtime_of_the_former_bundle() {
+    let mut fleet = Fleet::with_downloads();
+    let record = fleet.world.state.operations.values_mut().flatten().find_map(|it| it.patch.as_deref_mut()).unwrap();
+    record.groups[0].files = vec![NamedFile { name: "runc".into(), ..NamedFile::default() }];
+    fleet.world.done(upgrade(&[NEW]));
+    let job = fleet.run_to(&id(5), JobKind::PreparePatch);
+    let argument = fleet.world.state.patch_download_argument(fleet.world.node(&id(5)), &job);
+    let target = argument.update_target().unwrap();
+    assert!(target.files.is_empty() && target.patch.as_ref().unwrap().packages == [LIBC], "{target:?}");
 }
