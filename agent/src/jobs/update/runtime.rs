@@ -355,18 +355,26 @@ impl Upgrade<'_> {
         self.host.sha256(path).await.ok() != self.host.sha256(&previous(path)).await.ok()
     }
 
+    /// Runs `systemctl VERB UNIT`, after clearing the unit's start counter. By default systemd refuses a sixth
+    /// start within 10 s and leaves the unit stopped, which a few attempts with their rollbacks can reach.
+    pub(super) async fn restart_unit(&self, verb: &str, unit: &str) -> Result<(), JobResult> {
+        // This fails for a unit that is not loaded, and so has no counter.
+        drop(self.run("systemctl", &["reset-failed", unit]).await);
+        self.run("systemctl", &[verb, unit]).await.map(drop)
+    }
+
     pub(super) async fn restart_containerd(&self) -> Result<(), JobResult> {
         self.reporter.line("[restart] containerd".to_owned());
         self.run("systemctl", &["daemon-reload"]).await?;
         self.repair_device_cgroups().await;
-        match self.run("systemctl", &["restart", "containerd"]).await {
+        match self.restart_unit("restart", "containerd").await {
             Err(JobResult::Failed(failure)) => {
                 let log = logs::last_runtime_error(self.host).await;
                 let why = if log.is_empty() { format!(": {}", failure.message) } else { log };
                 Err(failed(Cause::ContainerRuntime, format!("containerd does not start{why}")))
             }
             Err(stopped) => Err(stopped),
-            Ok(_) => self.await_runtime().await,
+            Ok(()) => self.await_runtime().await,
         }
     }
 

@@ -121,7 +121,7 @@ impl Convergence<'_> {
             if !servers.is_empty() {
                 job.run("systemctl", &["enable", unit]).await?;
             }
-            job.run("systemctl", &[if servers.is_empty() { "try-restart" } else { "restart" }, unit]).await?;
+            job.restart_unit(if servers.is_empty() { "try-restart" } else { "restart" }, unit).await?;
         }
         Ok(())
     }
