@@ -124,6 +124,12 @@ async fn reboot_blocker(host: &dyn ClusterHost, undrained: Option<UndrainedReboo
     if is_package_database_locked(host) || ZYPPER.iter().any(|name| host.is_running(name)) {
         return Some((Cause::Interrupted, "packages are being installed".to_owned()));
     }
+    if let Some(path) = kernel::incomplete_boot_file(host) {
+        return Some((
+            Cause::PreflightFailed,
+            format!("{path} is missing or incomplete: reinstall its kernel's package"),
+        ));
+    }
     // If the local etcd member is not running, a reboot cannot affect quorum.
     ETCD.process(host).filter(|_| undrained != Some(UndrainedReboot::Force))?;
     match host.silent_etcd_members().await {

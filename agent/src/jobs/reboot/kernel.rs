@@ -12,6 +12,8 @@ use crate::preflight::Finding;
 const BOOT_PARTITIONS: [&str; 3] = ["/boot/efi", "/efi", "/boot"];
 /// The length of the start of an x86 kernel that has its version.
 const SETUP_BYTES_MAX: u64 = 64 << 10;
+/// The size below which a file holds no kernel and no archive, in bytes.
+const BOOT_FILE_BYTES_MIN: u64 = 128;
 
 fn running(host: &dyn Host) -> String {
     read_text(host, "/proc/sys/kernel/osrelease").trim().to_owned()
@@ -91,6 +93,18 @@ pub(crate) fn failed_boot(host: &dyn Host) -> Option<Finding> {
          /boot/vmlinuz-{newest} /boot/initrd.img-{newest}`"
     );
     Some(Finding::warning(KERNEL_BOOT_FAILED, &seen, &fix))
+}
+
+/// Returns a kernel or an initramfs of the next boot that is missing or cut short. A damaged entry can hang
+/// systemd-boot 257, and a machine that hangs does not fall back.
+pub(super) fn incomplete_boot_file(host: &dyn Host) -> Option<String> {
+    let release = pending(host)?;
+    let entry = boot_entries(host).into_iter().find(|path| path.contains(&format!("-{release}+")))?;
+    let (partition, text) = (entry.split_once("/loader/")?.0, read_text(host, &entry));
+    let files = text.lines().filter_map(|line| line.split_once(char::is_whitespace));
+    let paths =
+        files.filter(|(key, _)| ["linux", "initrd"].contains(key)).map(|(_, path)| path.trim().trim_start_matches('/'));
+    paths.map(|path| format!("{partition}/{path}")).find(|path| host.size(path) < BOOT_FILE_BYTES_MIN)
 }
 
 /// Returns a boot partition that /etc/fstab lists, but that is not mounted. The boot loader would not

@@ -77,6 +77,23 @@ async fn reboot_is_blocked_by_a_package_lock_an_unresponsive_etcd_or_a_disabled_
 }
 
 #[tokio::test(start_paused = true)]
+async fn reboot_is_blocked_while_a_file_of_the_new_kernel_is_missing() {
+    let (host, content) = (Arc::new(FakeHost::default()), "x".repeat(512));
+    for (path, text) in [
+        ("/proc/sys/kernel/osrelease", "6.1"),
+        ("/boot/vmlinuz-6.1", ""),
+        ("/boot/vmlinuz-6.2", ""),
+        ("/boot/efi/loader/entries/debian-6.2+1.conf", "linux      /6.2/linux\ninitrd     /6.2/initrd\n"),
+        ("/boot/efi/6.2/linux", &content),
+    ] {
+        host.write_atomic(path, 0, text.as_bytes()).unwrap();
+    }
+    assert_fails(reboot("b1", &host, 3600).await, "/boot/efi/6.2/initrd is missing or incomplete", 0);
+    host.write_atomic("/boot/efi/6.2/initrd", 0, content.as_bytes()).unwrap();
+    assert_fails(reboot("b1", &host, 3600).await, "still running", 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn reboot_completes_when_node_is_ready_with_new_boot_id() {
     for (boot_id, ready) in [("b1", "True"), ("b2", "False")] {
         assert_fails(reboot("b2", &with_node(boot_id, ready), 3600).await, "not Ready", 0);
