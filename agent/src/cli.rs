@@ -186,7 +186,7 @@ struct EnrolmentArgs {
     no_etcd_tunnel: bool,
     /// Refuse the host settings that amount to root access
     ///
-    /// These are sshKeys, packages, sysctls, kernelModules and trustedCAs. Can also be set with
+    /// These are sshKeys, packages, sysctls, kernelModules, trustedCAs and network. Can also be set with
     /// MUSTER_AGENT_NO_PRIVILEGED_SETTINGS=true, muster.no-privileged-settings=true on the kernel
     /// command line, or no_privileged_settings = true in /etc/muster/agent.toml.
     #[arg(long)]
@@ -204,7 +204,7 @@ struct RunArgs {
     #[command(flatten)]
     place: DirectoryArgs,
     #[command(flatten)]
-    told: EnrolmentArgs,
+    enrolment: EnrolmentArgs,
     /// Exit once the server has recorded that the node is Ready
     #[arg(long)]
     once: bool,
@@ -229,7 +229,7 @@ struct RunArgs {
 #[derive(Debug, Clone, Args)]
 struct InstallArgs {
     #[command(flatten)]
-    told: EnrolmentArgs,
+    enrolment: EnrolmentArgs,
     /// Mount point of the target system's root file system
     #[arg(long, default_value = "/", value_name = "DIR")]
     root: PathBuf,
@@ -349,7 +349,7 @@ mod tests {
                     --token-file - --labels rack=r1 --once";
         let cli = Cli::try_parse_from(line.split_whitespace()).unwrap();
         let Command::Run(args) = cli.command else { panic!("not run") };
-        assert_eq!(args.told.server, ["https://boot.prod:9443", "10.0.0.6:9443", "10.0.0.7:9443"]);
-        assert!(args.once && args.told.token_file.is_some());
+        assert_eq!(args.enrolment.server, ["https://boot.prod:9443", "10.0.0.6:9443", "10.0.0.7:9443"]);
+        assert!(args.once && args.enrolment.token_file.is_some());
     }
 }

@@ -195,7 +195,7 @@ pub(super) async fn virtual_ip(hook: super::VirtualIpHook) -> ExitCode {
 }
 
 pub(super) async fn plan(args: RunArgs) -> ExitCode {
-    if args.once || args.connect_timeout.is_some() || args.tpm.is_some() || args.told.token_file.is_some() {
+    if args.once || args.connect_timeout.is_some() || args.tpm.is_some() || args.enrolment.token_file.is_some() {
         return exit_with_message(
             2,
             "--once, --connect-timeout, --tpm and --token-file have no effect on `plan`: remove them",

@@ -52,7 +52,7 @@ fn install(args: &InstallArgs) -> Result<String, InstallError> {
 }
 
 fn install_into(system: &System<'_>, args: &InstallArgs) -> Result<String, InstallError> {
-    let enrolment = install_settings(&args.told).map_err(InstallError::Settings)?;
+    let enrolment = install_settings(&args.enrolment).map_err(InstallError::Settings)?;
     let is_own = args.root == Path::new("/");
     let mut settings = Vec::new();
     if let Some((mut file, token)) = enrolment {

@@ -10,9 +10,9 @@ use super::Command;
 pub(super) fn missing_root_error(command: &Command, is_root: bool, has_variables: bool) -> Option<String> {
     let (subcommand, enrolment) = match command {
         _ if is_root => return None,
-        Command::Run(args) if !args.simulate => ("run", Some(&args.told)),
+        Command::Run(args) if !args.simulate => ("run", Some(&args.enrolment)),
         Command::Plan(args) if !args.simulate => ("plan", None),
-        Command::Install(args) if args.root == Path::new("/") => ("install", Some(&args.told)),
+        Command::Install(args) if args.root == Path::new("/") => ("install", Some(&args.enrolment)),
         Command::Preflight { .. } => ("preflight", None),
         Command::Reset { .. } => ("reset", None),
         _ => return None,

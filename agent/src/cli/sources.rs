@@ -269,12 +269,12 @@ pub(super) fn settings(args: &RunArgs, sources: &SettingsSources) -> Result<Sett
 
 fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, SettingsError> {
     // Checked first, so that a secret on the command line is reported whatever else is wrong.
-    let token = match sources.token(&args.told) {
+    let token = match sources.token(&args.enrolment) {
         // The token is only for enrolling. An enrolled machine starts without its token file.
         Err(SettingsError::Token { .. }) if args.place.state_dir.join("identity.json").exists() => None,
         token => token?,
     };
-    let (servers, pin) = (servers(&args.told, sources)?, pin(&args.told, sources)?);
+    let (servers, pin) = (servers(&args.enrolment, sources)?, pin(&args.enrolment, sources)?);
     let once = ONCE_TIMEOUT_SECS;
     let connect_timeout = args.connect_timeout.or(args.once.then_some(once)).map(Duration::from_secs);
     let facts = match &args.simulate_as {
@@ -286,10 +286,10 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
         once: args.once,
         connect_timeout,
         facts,
-        requested: requested(&args.told, sources)?,
+        requested: requested(&args.enrolment, sources)?,
         device_key: device_key_locations(args, sources, identity::is_ephemeral),
-        no_etcd_tunnel: no_etcd_tunnel(&args.told, sources)?,
-        no_privileged_settings: no_privileged_settings(&args.told, sources)?,
+        no_etcd_tunnel: no_etcd_tunnel(&args.enrolment, sources)?,
+        no_privileged_settings: no_privileged_settings(&args.enrolment, sources)?,
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
 }
