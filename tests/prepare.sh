@@ -4,6 +4,7 @@
 #   VERSION        the lab for this Kubernetes version, such as 1.34.3
 #   lab-tools      what some labs run on the host
 #   tools          the programs that the ignored Rust tests run
+#   bmc            sushy-tools, which emulates Redfish BMCs
 #   browser        Chromium and axe-core
 #   fuzz           a C++ compiler for libFuzzer
 #   qemu           QEMU, and the tools that build its images
@@ -13,9 +14,16 @@ set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=tests/common.sh
 . "$HERE/common.sh"
-NEEDS=(lab-tools tools browser fuzz qemu boot-files packages)
+NEEDS=(lab-tools tools bmc browser fuzz qemu boot-files packages)
 
 prepare_lab-tools() { install_packages age gpg gpg-agent nftables openssh-client python3-cryptography python3-venv swtpm; }
+
+prepare_bmc() {
+  install_packages openssl python3-venv
+  [ ! -e target/sushy/bin/sushy-emulator ] || return 0
+  python3 -m venv target/sushy
+  target/sushy/bin/pip install --quiet --only-binary :all: sushy-tools==2.2.0
+}
 
 prepare_tools() {
   install_packages age curl dnsmasq-base e2fsprogs fdisk iproute2 jq mtools nftables openssl procps python3-venv swtpm zstd

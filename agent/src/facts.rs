@@ -66,14 +66,13 @@ pub fn read(sources: &Sources) -> Facts {
         boot_mac,
         machine_id: machine_id(sources),
         hostname: hostname(sources),
-        addresses: network::addresses(&sources.proc, &virtual_ips::stored_addresses(&sources.root)),
         architecture: std::env::consts::ARCH.to_owned(),
         ..smbios::read(&sources.dmi, &sources.device_tree)
     };
     with_resources(sources, facts)
 }
 
-/// Returns `facts` with the machine's current CPUs, memory, disks and GPUs, which can change while it runs.
+/// Returns `facts` with the machine's current CPUs, memory, disks, GPUs and addresses, which can change while it runs.
 pub(crate) fn with_resources(sources: &Sources, facts: Facts) -> Facts {
     let read = |name| std::fs::read_to_string(sources.proc.join(name)).unwrap_or_default();
     let is_cpu = |line: &&str| line.strip_prefix("cpu").is_some_and(|rest| !rest.starts_with(' '));
@@ -83,6 +82,7 @@ pub(crate) fn with_resources(sources: &Sources, facts: Facts) -> Facts {
         memory_mib: read("meminfo").lines().find_map(kibibytes).unwrap_or_default() / 1024,
         disks: disks::bounded(disks::read(&sources.root)),
         gpus: gpus::read(&sources.root),
+        addresses: network::addresses(&sources.proc, &virtual_ips::stored_addresses(&sources.root)),
         ..facts
     }
 }

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_cluster::{Cause, JobArgument};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -89,6 +89,8 @@ pub enum JobEvent {
     Probed(Evidence),
     /// A job has run the preflight checks.
     Inspected(Box<Preflight>),
+    /// A job asks for a new session, and for a notification once a server has accepted it.
+    Reconnect(oneshot::Sender<()>),
 }
 
 /// The channel on which a job reports its progress, output and result.
@@ -161,6 +163,13 @@ impl JobReporter {
     /// Sends a new preflight report, so that the server receives it before the job's result.
     pub async fn send_preflight(&self, report: Preflight) {
         drop(self.events.send(JobEvent::Inspected(Box::new(report))).await);
+    }
+
+    /// Makes the agent replace its session, and waits until a server has accepted the new one. Returns
+    /// `false` if the agent runs no session.
+    pub(crate) async fn reconnect(&self) -> bool {
+        let (notify, accepted) = oneshot::channel();
+        self.events.send(JobEvent::Reconnect(notify)).await.is_ok() && accepted.await.is_ok()
     }
 
     /// Reports the job's result.

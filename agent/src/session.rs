@@ -31,7 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_trust::sealing::SealingPrivateKey;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -109,6 +109,8 @@ struct Session {
     journal: JournalFile,
     preflight: Preflight,
     link: Option<ServerStream>,
+    /// Notifies the job that waits for a new session.
+    reconnected: Option<oneshot::Sender<()>>,
     job_events: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
     events: (mpsc::Sender<Event>, mpsc::Receiver<Event>),
     tasks: TaskTracker,
@@ -160,6 +162,7 @@ impl Session {
             journal,
             preflight: Preflight::default(),
             link: None,
+            reconnected: None,
             job_events: mpsc::channel(JOB_EVENT_CAPACITY),
             events: mpsc::channel(8),
             tasks: TaskTracker::new(),
@@ -194,7 +197,13 @@ impl Session {
             let tick = self.next_tick(ticked);
             tokio::select! {
                 () = shutdown.cancelled(), if self.stopping.is_none() => self.begin_stop()?,
-                Some(job_events) = self.job_events.1.recv() => self.on_job_event(job_events)?,
+                Some(job_events) = self.job_events.1.recv() => {
+                    if matches!(job_events, JobEvent::Reconnect(_)) {
+                        // An attempt in progress may have begun on the previous network.
+                        (dialling, dialler) = (None, link::Dialler::default());
+                    }
+                    self.on_job_event(job_events)?;
+                }
                 Some(event) = self.events.1.recv() => self.on_event(event)?,
                 incoming = next_server_message(&mut self.link) => match incoming {
                     Ok(incoming) => {
@@ -282,6 +291,10 @@ impl Session {
     fn on_server_message(&mut self, incoming: Incoming) -> Result<(), Error> {
         match incoming {
             Incoming::Welcome { node_urls, enrolment_urls, offset_ms, root_pin } => {
+                if let Some(job) = self.reconnected.take() {
+                    // The job may have timed out.
+                    let _notified = job.send(());
+                }
                 // The announced root is not trusted yet. The next TLS handshake proves it.
                 let is_new_root = !root_pin.is_empty() && self.identity.pin()?.to_string() != root_pin;
                 self.clocks.root_check_at = is_new_root
@@ -361,6 +374,11 @@ impl Session {
             }
             JobEvent::Progress(key, progress, elapsed_ms) => self.step(Input::Progress(key, progress, elapsed_ms)),
             JobEvent::Inspected(report) => self.on_event(Event::Preflight(report)),
+            JobEvent::Reconnect(notify) => {
+                tracing::info!("opening a new session, to test the network");
+                (self.reconnected, self.link) = (Some(notify), None);
+                self.step(Input::Detached)
+            }
             JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
             JobEvent::Ended(key, outcome, elapsed_ms) => {
                 self.stops.remove(&key);

@@ -25,5 +25,5 @@ spec:
       install:
         software: bundle
         osImage: debian
-        # These machines also have larger data disks. Exactly one disk must match.
+        # These machines also have larger data disks. Exactly one disk must match, or 2 with `mirror: true`.
         disk: { maxSize: 1T }

@@ -8,11 +8,12 @@ use std::{env, error::Error, path::PathBuf};
 
 use prost_build::{Service, ServiceGenerator};
 
-const FILES: [&str; 13] = [
+const FILES: [&str; 14] = [
     "muster/enrolment/v1/enrolment.proto",
     "muster/join/v1/join.proto",
     "muster/admin/v1/cluster.proto",
     "muster/admin/v1/node.proto",
+    "muster/admin/v1/power.proto",
     "muster/admin/v1/token.proto",
     "muster/admin/v1/job.proto",
     "muster/admin/v1/operation.proto",
@@ -26,7 +27,7 @@ const FILES: [&str; 13] = [
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 20] = [
+const SECRET: [&str; 21] = [
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
     ".muster.join.v1.File",
@@ -36,6 +37,7 @@ const SECRET: [&str; 20] = [
     ".muster.admin.v1.FileContent",
     ".muster.admin.v1.ImportClusterRequest",
     ".muster.admin.v1.SetClusterCredentialsRequest",
+    ".muster.admin.v1.BindBmcRequest",
     ".muster.admin.v1.JoinCommand",
     ".muster.admin.v1.GeneratedToken",
     ".muster.admin.v1.CreateTokenRequest",

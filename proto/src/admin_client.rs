@@ -30,6 +30,7 @@ impl AdminClient {
     services! {
         clusters: cluster_service_client::ClusterServiceClient,
         nodes: node_service_client::NodeServiceClient,
+        power: power_service_client::PowerServiceClient,
         tokens: token_service_client::TokenServiceClient,
         jobs: job_service_client::JobServiceClient,
         operations: operation_service_client::OperationServiceClient,

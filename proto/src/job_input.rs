@@ -8,7 +8,7 @@ use muster_cluster::{
     certificates::RenewalSettings,
     configuration::encryption::Key,
     drift::Addon,
-    enums::{OsUpdates, SoftwareSource},
+    enums::{DiskPick, OsUpdates, SoftwareSource},
     install::{OsInstall, disk::DiskSelector},
     maintenance::{
         patch::Patch,
@@ -121,7 +121,7 @@ macro_rules! values {
 values!(bool => bool, |it| it, Ok);
 values!(u64 => u64, |it| it, Ok);
 values!(String => String, |it| it, Ok);
-values!(Addon, IpAddr, KeyAlgorithm, OsUpdates, SoftwareSource => String, |it| it.to_string(), |text| parse(&text));
+values!(Addon, DiskPick, IpAddr, KeyAlgorithm, OsUpdates, SoftwareSource => String, |it| it.to_string(), |text| parse(&text));
 // Protobuf cannot require a field that holds a message.
 values!(DiskSelector => Option<v1::DiskSelector>, |it| Wire::into_wire(Some(it)), required);
 values!(NamedFile => Option<v1::NamedFile>, |it| Wire::into_wire(Some(it)), required);
@@ -146,10 +146,10 @@ macro_rules! messages {
 }
 
 messages! {
-    DiskSelector => DiskSelector { min_size, max_size, model, serial }
+    DiskSelector => DiskSelector { min_size, max_size, model, serial, pick }
     Key => EncryptionKey { resource, provider, name, except }
     NamedFile => NamedFile { name, url, sha256, size, architecture, control_planes_only, compressed_sha256, compressed_size }
-    OsInstall => OsInstall { image, disk, wipe }
+    OsInstall => OsInstall { image, disk, mirror, wipe }
     PackageRepository => PackageRepository { url, signing_key }
     Patch => Patch { operation, updates, canary, packages }
     RenewalSettings => RenewalSettings { key_algorithm, life_ms }

@@ -87,8 +87,8 @@ pub mod admin {
         pub use super::v1::{
             artifact_service_server::ArtifactService, cluster_service_server::ClusterService,
             fleet_service_server::FleetService, job_service_server::JobService, node_service_server::NodeService,
-            operation_service_server::OperationService, server_service_server::ServerService,
-            token_service_server::TokenService, user_service_server::UserService,
+            operation_service_server::OperationService, power_service_server::PowerService,
+            server_service_server::ServerService, token_service_server::TokenService, user_service_server::UserService,
         };
 
         /// Returns the routes to all services of `server`. The limits are the sizes of one request and
@@ -97,6 +97,7 @@ pub mod admin {
         where
             T: ClusterService
                 + NodeService
+                + PowerService
                 + TokenService
                 + JobService
                 + OperationService
@@ -118,6 +119,7 @@ pub mod admin {
             route!(
                 cluster_service_server::ClusterServiceServer,
                 node_service_server::NodeServiceServer,
+                power_service_server::PowerServiceServer,
                 token_service_server::TokenServiceServer,
                 job_service_server::JobServiceServer,
                 operation_service_server::OperationServiceServer,

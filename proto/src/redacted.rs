@@ -23,6 +23,7 @@ redact!(
     crate::admin::v1::FileContent,
     crate::admin::v1::ImportClusterRequest,
     crate::admin::v1::SetClusterCredentialsRequest,
+    crate::admin::v1::BindBmcRequest,
     crate::admin::v1::JoinCommand,
     crate::admin::v1::GeneratedToken,
     crate::admin::v1::CreateTokenRequest,

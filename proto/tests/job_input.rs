@@ -25,8 +25,13 @@ use prost::Message as _;
 /// Returns arguments of every variant, in which all 64-bit fields are `number`.
 fn arguments(number: u64) -> Vec<(JobKind, JobArgument)> {
     let file = NamedFile { name: "1".into(), size: number, control_planes_only: true, ..NamedFile::default() };
-    let disk = DiskSelector { min_size: "1".into(), max_size: "2".into(), ..DiskSelector::default() };
-    let install = OsInstall { image: file.clone(), disk, wipe: "7".into() };
+    let disk = DiskSelector {
+        min_size: "1".into(),
+        max_size: "2".into(),
+        pick: "first".parse().ok(),
+        ..DiskSelector::default()
+    };
+    let install = OsInstall { image: file.clone(), disk, mirror: true, wipe: vec!["7".into()] };
     let signing_key = Some(SigningKey { url: "/key".into(), sha256: String::new() });
     let target = Target {
         software: Some(SoftwareSource::Bundle),

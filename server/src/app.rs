@@ -182,6 +182,7 @@ async fn load_identity(
         snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
         artifacts: crate::artifacts::Store::new(&config.server.data_dir, config.snapshots.min_free_mib),
         bandwidth: crate::context::files::Bandwidth::new(config.server.transfer_mib_per_second),
+        bmc_networks: config.bmc.networks().unwrap_or_default().into(),
         sign_in: None,
         stopping: shutdown.clone(),
     };
@@ -357,6 +358,7 @@ impl Running {
         self.spawn(background::take_backups(server.clone(), config.backups.clone()));
         self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));
+        self.spawn(crate::power::run(server.clone()));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));
         self.spawn(consistency_check::run(group.store.clone(), *id));
         // This task is not cancelled at shutdown, so that it can flush the remaining history.

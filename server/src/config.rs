@@ -28,6 +28,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::etcd_backup::config::Snapshots;
 pub use crate::fleet::config::Backups;
+pub use crate::power::config::Bmc;
 use address::{check_authority, check_host, loopback, outward_address};
 pub use boot::{Boot, BootProfile};
 pub use duration::Span;
@@ -54,6 +55,8 @@ pub struct Config {
     pub snapshots: Snapshots,
     /// The destination and schedule of the fleet's backups.
     pub backups: Backups,
+    /// The networks of the BMCs.
+    pub bmc: Bmc,
     /// The source of the seal key.
     pub seal: Seal,
     /// The logging and tracing settings.
@@ -285,6 +288,7 @@ impl Config {
             }
         }
         config.check_ports().map_err(|(section, key, why)| invalid(section, key, &why))?;
+        config.bmc.networks().map_err(|why| invalid("bmc", "networks", &why))?;
         config.boot.check().map_err(|(key, why)| invalid("boot", key, &why))?;
         config.discovery.check().map_err(|(key, why)| invalid("discovery", key, &why))?;
         config.dashboard.check_with_certificate().map_err(|(key, why)| invalid("dashboard", key, &why))?;

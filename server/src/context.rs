@@ -66,6 +66,8 @@ pub struct Server {
     pub artifacts: artifacts::Store,
     /// The limit for the files that this server sends.
     pub(crate) bandwidth: files::Bandwidth,
+    /// The networks in which this server may connect to BMCs.
+    pub(crate) bmc_networks: Arc<[ipnet::IpNet]>,
     /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
     /// Simulates the API servers and etcd of clusters that consist of simulated machines.

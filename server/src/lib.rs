@@ -61,6 +61,7 @@ pub mod nodes;
 pub mod offline;
 pub mod operations;
 pub mod peers;
+pub mod power;
 pub mod releases;
 pub mod restore;
 pub mod server_join;

@@ -104,6 +104,11 @@ impl StateStore {
         Self { fence: Some(term), ..self.clone() }
     }
 
+    /// Checks whether this server, as far as it knows, still leads the term of a handle from [`Self::as_leader`].
+    pub fn is_in_own_term(&self) -> bool {
+        self.fence.is_some() && *self.leadership().borrow() == self.fence
+    }
+
     /// Proposes an internal command and waits for its reply. It is not deduplicated, so it must be
     /// idempotent.
     pub async fn propose<V: TypedCommand>(&self, command: V) -> Result<V::Reply, ProposeError> {

@@ -28,12 +28,6 @@ apply_with_disk() { # SELECTOR
     sed "s/^ *\(# \)\?addons:.*/  addons: [{ name: network-plugin, files: [network-plugin.yaml] }]/; s/disk: {.*/disk: $1/" >"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml" --yes
 }
-# Runs dnsmasq with the printed configuration in the network of the server's host.
-start_dnsmasq() { # ARGUMENT…
-  muster snippet dnsmasq "$@" | tee "$WORK/dnsmasq.conf"
-  background nsenter --net=/run/netns/muster-lab-s1 dnsmasq --no-daemon --conf-file="$WORK/dnsmasq.conf" --dhcp-leasefile="$WORK/leases" \
-    </dev/null >"$WORK/dnsmasq.log" 2>&1
-}
 start_other_dhcp_server() {
   background dnsmasq --no-daemon --conf-file=/dev/null --port=0 --dhcp-leasefile="$WORK/leases" --dhcp-range=$VM_ADDRESS,$VM_ADDRESS \
     --dhcp-option=option:dns-server,192.0.2.1 </dev/null >"$WORK/dhcp.log" 2>&1

@@ -84,6 +84,9 @@ impl Kubeadm {
     /// a power loss.
     pub async fn take_over(&self) {
         self.host.end_orphans().await;
+        if let Err(error) = update::recover_network(self.host.as_ref()).await {
+            tracing::error!(%error, "cannot revert an unconfirmed network");
+        }
         virtual_ip::resume(self.host.as_ref());
         match kubelet_certificate::repair(self.host.as_ref()) {
             Ok(None) => {}

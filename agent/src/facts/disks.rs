@@ -59,7 +59,7 @@ fn disk(root: &Path, dir: &Path, users: &str) -> Option<Disk> {
     let udev = fs::read_to_string(root.join(format!("run/udev/data/b{}", attribute("dev")))).unwrap_or_default();
     let signatures = udev.lines().filter_map(|line| line.split_once('='));
     let mut signatures = signatures.filter(|(key, _)| ["E:ID_PART_TABLE_TYPE", "E:ID_FS_TYPE"].contains(key));
-    let mut partitions = children(dir).filter(|child| child.join("partition").exists());
+    let partitions: Vec<PathBuf> = children(dir).filter(|child| child.join("partition").exists()).collect();
     Some(Disk {
         // Users paste the ID into a shell, as an argument.
         id: id.trim_start_matches('-').replace(|ch: char| !ch.is_ascii_alphanumeric() && !"-_.".contains(ch), "_"),
@@ -70,7 +70,8 @@ fn disk(root: &Path, dir: &Path, users: &str) -> Option<Disk> {
         rotational: attribute("queue/rotational") == "1",
         removable: attribute("removable") != "0",
         read_only: attribute("ro") != "0",
-        in_use: is_used(dir, users) || partitions.any(|partition| is_used(&partition, users)),
+        in_use: is_used(dir, users) || partitions.iter().any(|partition| is_used(partition, users)),
+        has_root: partitions.iter().any(|partition| has_root(partition, users)),
         signature: signatures.find(|(_, it)| !it.is_empty()).map(|(_, it)| text(it.as_bytes())).unwrap_or_default(),
     })
 }
@@ -83,6 +84,14 @@ fn is_used(dir: &Path, users: &str) -> bool {
     let path = format!("/dev/{}", dir.file_name().unwrap_or_default().display());
     children(&dir.join("holders")).next().is_some()
         || users.split_whitespace().any(|word| word == number.trim() || word == path)
+}
+
+/// Checks whether the partition at `dir`, or a device that holds it, is mounted at `/` according to
+/// `users`.
+fn has_root(dir: &Path, users: &str) -> bool {
+    let root = users.lines().rfind(|line| line.split(' ').nth(4) == Some("/")).and_then(|line| line.split(' ').nth(2));
+    let mut devices = children(&dir.join("holders")).chain([dir.to_owned()]);
+    devices.any(|device| fs::read_to_string(device.join("dev")).is_ok_and(|number| Some(number.trim()) == root))
 }
 
 fn children(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
@@ -147,12 +156,16 @@ pub(crate) mod tests {
         add_disk(root, "sda", &[("sda1/partition", "1"), ("sda1/dev", "8:1")]);
         add_disk(root, "sdb", &[]);
         add_disk(root, "sdc", &[("sdc2/partition", "2")]);
-        add_disk(root, "sdd", &[("sdd1/partition", "1"), ("sdd1/holders/md0", "")]);
+        add_disk(root, "sdd", &[("sdd1/partition", "1"), ("sdd1/holders/md0/dev", "9:0")]);
         add_disk(root, "sde", &[("dev", "8:64"), ("sde1/partition", "1")]);
         let mounts = "20 1 8:1 / / rw - ext4 /dev/root rw\n21 20 0:33 / /data rw - btrfs /dev/sdb rw\n";
         write(&root.join("proc/self/mountinfo"), mounts);
         write(&root.join("proc/swaps"), "Filename Type\n/dev/sdc2 partition\n");
         assert_eq!(Vec::from_iter(read(root).iter().map(|disk| disk.in_use)), [true, true, true, true, false]);
+        let with_root = || Vec::from_iter(read(root).into_iter().filter(|disk| disk.has_root).map(|disk| disk.name));
+        assert_eq!(with_root(), ["sda"]);
+        write(&root.join("proc/self/mountinfo"), "20 1 9:0 / / rw - ext4 /dev/md0 rw\n");
+        assert_eq!(with_root(), ["sdd"]);
     }
 
     #[test]

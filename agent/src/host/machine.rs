@@ -176,7 +176,14 @@ impl Host for Machine {
     }
 
     fn write_atomic(&self, path: &str, mode: u32, content: &[u8]) -> io::Result<()> {
-        files::replace(&self.resolve_for_write(path)?, mode, content)
+        let resolved = self.resolve(path);
+        let missing: Vec<&Path> = resolved.ancestors().skip(1).take_while(|dir| !dir.exists()).collect();
+        let path = self.resolve_for_write(path)?;
+        // The agent's umask would hide a public file from services such as systemd-networkd.
+        for dir in missing.into_iter().filter(|_| mode & 0o004 != 0) {
+            fs::set_permissions(dir, fs::Permissions::from_mode(0o755))?;
+        }
+        files::replace(&path, mode, content)
     }
 
     fn entries(&self, dir: &str) -> io::Result<Vec<Entry>> {

@@ -9,19 +9,26 @@
 //! 4. The first sector is written. This one atomic write makes the disk bootable.
 //! 5. The installed system erases the record when its agent first starts.
 //!
+//! With a [`mirror`], each step ends on both disks before the next one begins.
+//!
 //! See docs/provisioning/install-to-disk.md.
 
 mod ids;
 mod image;
+mod mirror;
 mod record;
 mod recovery;
 mod system;
 mod target;
 
 use std::fmt::Display;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use muster_cluster::install::OsInstall;
 use muster_cluster::install::disk::Disk;
 use muster_cluster::{Cause, JobArgument};
 use zeroize::Zeroizing;
@@ -33,8 +40,9 @@ use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::Kubeadm;
 use crate::jobs::{Job, JobReporter, artifact, done, failed};
 use crate::report::{JobResult, Progress};
+use ids::NewIds;
 use image::Image;
-use record::{Digest, Record};
+use record::{Digest, Record, SECTOR};
 use target::{Contents, Target};
 
 pub(crate) use recovery::Stage;
@@ -59,9 +67,10 @@ pub(crate) struct Installer<'a> {
     runs_from_memory: bool,
 }
 
-/// A selected disk and the image for it.
+/// The selected disks and the image for them.
 struct Installation {
-    target: Target,
+    /// One disk, or the 2 of a mirror.
+    targets: Vec<Target>,
     image: Image,
     /// Identifies the node and the job that writes the image.
     job_digest: Digest,
@@ -126,23 +135,29 @@ impl<'a> Installer<'a> {
             Deadline::of(job, reporter).check_before("writing to the disk")?;
             let written = Box::pin(self.write(&installation, job, reporter, &on_step)).await;
             if written.is_err() {
-                // The next run repeats this, and reports its error.
-                drop(self.release(&installation.target).await);
+                for target in &installation.targets {
+                    // The next run repeats this, and reports its error.
+                    drop(self.release(target).await);
+                }
             }
             written?;
         }
+        Box::pin(self.make_bootable(&installation, &on_step)).await?;
         Stage::Written.save(self.state_dir).map_err(cannot("record the installation"))?;
-        Ok(format!("installed to disk {}", installation.target.disk))
+        let disks = Vec::from_iter(installation.targets.iter().map(|target| target.disk.to_string()));
+        Ok(format!("installed to disk {}", disks.join(", mirrored to ")))
     }
 
-    /// Downloads the image, and selects and claims a disk that may be overwritten. Writes to no
-    /// disk. Also returns whether an earlier run of this job has finished the installation.
+    /// Downloads the image, and selects and claims the disks, which may all be overwritten. Writes to no
+    /// disk. Also returns whether an earlier run of this job has made a disk bootable.
     async fn prepare(&self, job: &Job, reporter: &JobReporter) -> Result<(Installation, bool), JobResult> {
         let JobArgument::OsInstall(input) = &job.argument else { return Err(JobResult::Failed(job.wrong_argument())) };
-        self.check_machine()?;
-        let select = |needed| {
-            let selected = input.disk.select(&disks::read(&self.root), needed).cloned();
-            selected.map_err(|message| failed(Cause::InvalidConfiguration, message))
+        self.check_machine(input)?;
+        let select = |size: u64| {
+            let (all, needed) = (disks::read(&self.root), size.saturating_add(mirror::margin(input)));
+            let selected = input.disk.select(&all, input.mirror, needed);
+            let selected = selected.map_err(|message| failed(Cause::InvalidConfiguration, message))?;
+            Ok::<_, JobResult>(Vec::from_iter(selected.into_iter().cloned()))
         };
         // Report a wrong selector before the download.
         select(0)?;
@@ -150,37 +165,40 @@ impl<'a> Installer<'a> {
         let download = Box::pin(artifact::download(self.host, &input.image, &path, &job.stop, reporter));
         Deadline::of(job, reporter).interrupt("downloading the OS image", download).await?;
         let image = Image::open(self, path).await?;
-        let target = Target::claim(self, select(image.size)?)?;
-        // The device name may have passed to another disk before the claim.
-        if select(image.size)? != target.disk {
+        let targets = select(image.size)?.into_iter().map(|disk| Target::claim(self, disk));
+        let targets = targets.collect::<Result<Vec<_>, _>>()?;
+        // A device name may have passed to another disk before the claim.
+        if !select(image.size)?.iter().eq(targets.iter().map(|target| &target.disk)) {
             return Err(failed(Cause::Interrupted, "the machine's disks changed during the selection"));
         }
         let identity = Keyring::open(self.state_dir).and_then(|keyring| keyring.identity());
         let node = identity.map_err(cannot("read the identity"))?.map(|it| it.node_id).unwrap_or_default();
         let job_digest = record::digest(&[node.as_bytes(), job.key.to_string().as_bytes()]);
-        let has_consent = !input.wipe.is_empty() && input.wipe == target.disk.id;
-        match target.contents(self).await? {
-            Contents::Finished(by) if by == job_digest => {
-                return Ok((Installation { target, image, job_digest }, true));
-            }
-            Contents::Unfinished => self.release(&target).await?,
-            Contents::Finished(_) if !has_consent => {
-                let what = "a finished installation that has not booted; check the firmware's boot order";
-                return Err(holds_data(&job.node_name, &target.disk, what));
-            }
-            Contents::Data(what) if !has_consent => return Err(holds_data(&job.node_name, &target.disk, &what)),
-            Contents::Empty | Contents::Finished(_) | Contents::Data(_) => {}
+        let mut held = Vec::new();
+        for target in &targets {
+            held.push(target.contents(self).await?);
         }
-        // A loop device does not claim its backing disk.
-        if let Some(user) = self.loop_devices(&target).await?.first() {
-            return Err(failed(Cause::InvalidConfiguration, format!("disk {} is in use by {user}", target.disk)));
+        let (finished, complete) = (Contents::Finished(job_digest), Contents::Unfinished(Some(job_digest)));
+        if held.contains(&finished) && held.iter().all(|it| *it == finished || *it == complete) {
+            return Ok((Installation { targets, image, job_digest }, true));
+        }
+        check_consent(&job.node_name, input, targets.iter().map(|target| &target.disk).zip(&held))?;
+        for (target, contents) in targets.iter().zip(&held) {
+            if matches!(contents, Contents::Unfinished(_)) {
+                self.release(target).await?;
+            }
+            // A loop device does not claim its backing disk.
+            if let Some(user) = self.loop_devices(target).await?.first() {
+                return Err(failed(Cause::InvalidConfiguration, format!("disk {} is in use by {user}", target.disk)));
+            }
         }
         image.check(&job.stop).await?;
-        Ok((Installation { target, image, job_digest }, false))
+        Ok((Installation { targets, image, job_digest }, false))
     }
 
-    fn check_machine(&self) -> Result<(), JobResult> {
-        let missing: Vec<&str> = TOOLS.into_iter().filter(|tool| !self.host.has_program(tool)).collect();
+    fn check_machine(&self, input: &OsInstall) -> Result<(), JobResult> {
+        let tools = TOOLS.into_iter().chain(input.mirror.then_some("mdadm"));
+        let missing: Vec<&str> = tools.filter(|tool| !self.host.has_program(tool)).collect();
         if !missing.is_empty() {
             let message =
                 format!("the running system lacks {}: add the missing programs to its image", missing.join(", "));
@@ -194,36 +212,63 @@ impl<'a> Installer<'a> {
         Ok(())
     }
 
+    /// Writes everything except the disks' first sectors.
     async fn write(
         &self,
-        Installation { target, image, job_digest }: &Installation,
+        installation: &Installation,
         job: &Job,
         reporter: &JobReporter,
         on_step: OnStep<'_>,
     ) -> Result<(), JobResult> {
-        let action = format!("write to disk {}", target.disk);
+        let Installation { targets, image, job_digest } = installation;
         let binding = self.binding().map_err(cannot("read the agent's settings"))?;
         let identity = record::pack(self.state_dir).map_err(cannot("read the identity"))?;
-        on_step(&format!("marking disk {}", target.disk.name))?;
+        let on_each_disk = |write: &dyn Fn(&Target, &File) -> io::Result<()>| {
+            targets.iter().try_for_each(|target| target.write(|disk| write(target, disk)))
+        };
+        let names = Vec::from_iter(targets.iter().map(|target| target.disk.name.as_str()));
+        on_step(&format!("marking disk {}", names.join(" and ")))?;
         Stage::Recorded.save(self.state_dir).map_err(cannot("record the installation"))?;
-        let disk = target.open_for_writing().map_err(cannot(&action))?;
-        let record = Record { disk: &disk, binding };
-        record.mark(None).map_err(cannot(&action))?;
+        on_each_disk(&|_, disk| Record { disk, binding }.mark(None))?;
         on_step("saving the identity")?;
-        record.save_identity(&identity).map_err(cannot(&action))?;
+        on_each_disk(&|_, disk| Record { disk, binding }.save_identity(&identity))?;
         on_step("erasing the partition table")?;
-        target.clear(&disk).map_err(cannot(&action))?;
+        on_each_disk(&Target::clear)?;
         on_step("writing the image")?;
+        let disk = targets[0].open_for_writing()?;
         image.write(&disk, &job.stop, reporter).await?;
         on_step("verifying the image")?;
         image.verify(&disk, &job.stop).await?;
-        let new_ids = Box::pin(self.set_up_system(target, image, reporter, on_step)).await?;
+        let mut new_ids = Box::pin(self.set_up_system(installation, reporter, on_step)).await?;
+        Box::pin(self.create_mirror(installation, &job.stop, on_step)).await?;
         on_step("writing the partition table")?;
-        let table = image.partition_table(self, target.disk.size, &new_ids).await?;
-        target.write_table(&disk, &table).map_err(cannot(&action))?;
-        record.mark(Some(*job_digest)).map_err(cannot(&action))?;
-        on_step("making the disk bootable")?;
-        Target::make_bootable(&disk, &table).map_err(cannot(&action))
+        for target in targets {
+            let table = image.partition_table(self, target.disk.size, installation.root_end(), &new_ids).await?;
+            target.write(|disk| target.write_table(disk, &table))?;
+            // Firmware and systemd tell the disks of a mirror apart by their partition UUIDs.
+            new_ids = NewIds::replacing(image.partitions.iter().map(|partition| &partition.uuid))?;
+        }
+        on_each_disk(&|_, disk| Record { disk, binding }.mark(Some(*job_digest)))
+    }
+
+    /// Writes the first sector of each disk that lacks it.
+    async fn make_bootable(&self, installation: &Installation, on_step: OnStep<'_>) -> Result<(), JobResult> {
+        let Installation { targets, image, .. } = installation;
+        let mut pending = Vec::new();
+        for target in targets {
+            if !target.is_bootable()? {
+                let table = image.partition_table(self, target.disk.size, image.root.end, &NewIds::default()).await?;
+                let mut sector = [0; SECTOR];
+                table.read_exact_at(&mut sector, 0).map_err(cannot("read the partition table"))?;
+                pending.push((target, sector));
+            }
+        }
+        // Nothing slow runs between these writes: a machine that boots from only one disk is degraded.
+        for (target, sector) in pending {
+            on_step(&format!("making disk {} bootable", target.disk.name))?;
+            target.write(|disk| disk.write_all_at(&sector, 0).and_then(|()| disk.sync_data()))?;
+        }
+        Ok(())
     }
 
     /// Runs a program to completion, whatever its exit code. The job is cancelled only between
@@ -249,12 +294,24 @@ fn succeeded(program: &str, output: Output) -> Result<Vec<String>, JobResult> {
     }
 }
 
-fn holds_data(node: &str, disk: &Disk, what: &str) -> JobResult {
-    let fix = match disk.id.as_str() {
-        "" => "It has no unique WWID or serial number, so Muster cannot wipe it: erase it yourself".to_owned(),
-        id => format!("To destroy the data, run `muster node wipe-disk {node} {id}`"),
+/// Fails unless a user has agreed to destroy the data on each disk that holds any.
+fn check_consent<'a>(
+    node: &str,
+    input: &OsInstall,
+    disks: impl Iterator<Item = (&'a Disk, &'a Contents)>,
+) -> Result<(), JobResult> {
+    let with_data = Vec::from_iter(disks.filter_map(|(disk, contents)| Some((disk, contents.data()?))));
+    if with_data.iter().all(|(disk, _)| !disk.id.is_empty() && input.wipe.contains(&disk.id)) {
+        return Ok(());
+    }
+    let ids = Vec::from_iter(with_data.iter().map(|(disk, _)| disk.id.as_str()));
+    let fix = if ids.contains(&"") {
+        "It has no unique WWID or serial number, so Muster cannot wipe it: erase it yourself".to_owned()
+    } else {
+        format!("To destroy the data, run `muster node wipe-disk {node} {}`", ids.join(" "))
     };
-    failed(Cause::Leftovers, format!("disk {disk} holds data ({what}). {fix}, or select another disk"))
+    let problems = Vec::from_iter(with_data.iter().map(|(disk, what)| format!("disk {disk} holds data ({what})")));
+    Err(failed(Cause::Leftovers, format!("{}. {fix}, or select another disk", problems.join(", and "))))
 }
 
 #[cfg(test)]

@@ -69,6 +69,7 @@ use crate::preflight::JoinProgress;
 use crate::report::{JobResult, Observations, Progress};
 use checkpoint::KUBELET_FILES;
 use credentials::HealthBefore;
+pub(crate) use host::network::recover as recover_network;
 
 /// The minimum and maximum interval between polls in an upgrade job. The interval grows during a
 /// long wait, to limit the load on the API server.

@@ -25,6 +25,7 @@ use crate::host::{Call, Host};
 use crate::jobs::JobReporter;
 use files::{CONFIG, CONFIRMED, DIRECTORY, LOADED, RELEASED, REMOVED, UNIT, UNIT_PATH};
 use network::Interfaces;
+pub(crate) use network::neighbour;
 
 /// The timeout of `ip` and `systemctl`. keepalived needs about 1 second to stop.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -213,7 +214,9 @@ async fn hand_over(host: &dyn Host, entries: &[Entry], reporter: &JobReporter) -
         if !before.has(address) {
             continue;
         }
-        while Interfaces::read(host).await?.has(address) || network::neighbour(host, address, link).await?.is_none() {
+        while Interfaces::read(host).await?.has(address)
+            || neighbour(host, address, &link.interface, link.source).await?.is_none()
+        {
             if Instant::now() >= deadline {
                 return Err(format!("no other control plane has taken {address}"));
             }

@@ -115,6 +115,7 @@ impl ClusterSpec {
                     );
                 }
                 node.selector.check(&format!("{field}.match"), &mut faults);
+                pool.install.check_disk(&node.disk, &field, &mut faults);
             }
         }
         self.check_maintenance(&mut faults);

@@ -139,7 +139,10 @@ pub enum NodeCondition {
     EtcdMemberReady,
     /// The node reports the current generation of the configuration.
     ConfigurationApplied,
-    /// The node's files differ from what Muster rendered. Unlike the other conditions, this one is
+    /// The node's files differ from what Muster rendered. Unlike most conditions, this one is
     /// unhealthy when it is `True`, and is omitted when there is no drift.
     Drifted,
+    /// A software RAID array of the machine lacks a disk. This condition is unhealthy when it is
+    /// `True`, and is omitted otherwise.
+    DiskDegraded,
 }

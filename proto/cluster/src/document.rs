@@ -183,6 +183,7 @@ impl ClusterSpec {
         }
         for (field, host) in self.host_settings() {
             usage.add(&host.sysctls, 0, 0).map_err(|fault| within(&format!("{field}.sysctls"), fault))?;
+            usage.add(&host.network, 0, 0).map_err(|fault| within(&format!("{field}.network"), fault))?;
         }
         Ok(())
     }

@@ -65,6 +65,12 @@ words! {
         Packages = "packages",
     }
 
+    /// The rule that chooses among matching disks of equal size.
+    DiskPick {
+        /// The disk with the lowest ID, or the 2 lowest for a mirror.
+        First = "first",
+    }
+
     /// Who maintains an add-on after its installation.
     #[derive(Default)]
     AddonMode {

@@ -5,6 +5,7 @@
 
 mod fields;
 mod placeholder;
+mod uuid;
 
 use std::collections::BTreeMap;
 
@@ -20,6 +21,7 @@ use fields::{Value, fields};
 
 pub use fields::{Identifies, Row};
 pub use placeholder::is_placeholder;
+pub use uuid::{is_same_uuid, uuid_key};
 
 /// The maximum number of entries per list that a server accepts from an agent.
 pub const LIST_MAX: usize = 64;
@@ -35,6 +37,8 @@ pub const FACTS_MAX: u64 = 16 * 1024;
 pub const KUBELET_DOWN: &str = "KubeletDown";
 /// The [`Finding::check`] reported when a joined machine's kubelet has no valid client certificate.
 pub const KUBELET_CERTIFICATE: &str = "KubeletCertificate";
+/// The [`Finding::check`] reported when a software RAID array of a joined machine lacks a disk.
+pub const DISK_DEGRADED: &str = "DiskDegraded";
 /// The [`Finding::check`] reported when a machine has been reset since it joined.
 pub const WAS_RESET: &str = "WasReset";
 /// The [`Finding::check`] reported when a machine was joined to the cluster outside Muster, and its
@@ -305,7 +309,7 @@ impl Facts {
     #[must_use]
     pub fn fit(&self, selector: &Selector) -> bool {
         let same = |wanted: &str, claimed: &str| wanted.is_empty() || wanted.eq_ignore_ascii_case(claimed);
-        same(&selector.uuid, &self.uuid)
+        (selector.uuid.is_empty() || is_same_uuid(&selector.uuid, &self.uuid))
             && same(&selector.serial, &self.serial)
             && same(&selector.hostname, &self.hostname)
             && same(&selector.asset, &self.asset)

@@ -2,6 +2,7 @@
 //! runtime. See docs/clusters/host-settings.md.
 
 mod check;
+pub mod network;
 #[cfg(test)]
 mod tests;
 
@@ -49,6 +50,11 @@ pub struct HostSettings {
     /// The packages to install from the machine's own repositories. Muster never uninstalls one.
     #[serde(skip_serializing_if = "is_default")]
     pub packages: Vec<String>,
+    /// The ports, bonds, VLANs, addresses, routes and DNS servers, in netplan's format: a JSON object or
+    /// null. `{address}` stands for the node's `address`.
+    #[serde(skip_serializing_if = "is_default")]
+    #[schemars(extend("type" = ["object", "null"]))]
+    pub network: Value,
 }
 
 /// The settings of one container registry.
@@ -132,6 +138,9 @@ pub struct HostLayers {
     pub hashes: BTreeMap<String, u64>,
     /// The cluster's DNS domain and subnets, which bypass a proxy.
     networks: Vec<String>,
+    /// The `address` of each node whose network has a placeholder, by name.
+    #[serde(skip_serializing_if = "is_default")]
+    addresses: BTreeMap<String, String>,
 }
 
 /// The input of the jobs that configure a host. It holds passwords, so it cannot be printed.
@@ -144,6 +153,8 @@ pub struct HostConfiguration {
     pub settings: HostSettings,
     /// The content of each source, by its path.
     pub contents: BTreeMap<String, String>,
+    /// The cluster's endpoint as `HOST:PORT`, which a new network must not cut off.
+    pub endpoint: String,
 }
 
 impl HostConfiguration {
@@ -195,6 +206,7 @@ impl HostSettings {
             ("sysctls", self.sysctl_values().count()),
             ("kernelModules", self.kernel_modules.len()),
             ("packages", self.packages.len()),
+            ("network", usize::from(!self.network.is_null())),
         ];
         fields.into_iter().filter_map(|(name, entries)| (entries > 0).then_some(name)).collect()
     }
@@ -226,11 +238,20 @@ impl HostSettings {
         self.clone().sources_mut().into_iter().map(source).collect()
     }
 
+    /// Returns what a machine gets before it installs its operating system, and the digest of that.
+    #[must_use]
+    pub fn before_os_install(self) -> (Self, String) {
+        let settings = Self { network: self.network, ..Self::default() };
+        let digest = digest(json!(settings));
+        (settings, digest)
+    }
+
     /// Applies the settings of a pool or a node to those of the level above.
     fn override_with(&mut self, own: &Self) {
         self.registries.retain(|registry| own.registry(&registry.name).is_none());
         self.registries.extend_from_slice(&own.registries);
         self.registries.sort_by(|one, other| one.name.cmp(&other.name));
+        network::merge(&mut self.network, &own.network);
         self.proxy = own.proxy.clone().or(self.proxy.take());
         if !own.time_servers.is_empty() {
             self.time_servers.clone_from(&own.time_servers);
@@ -295,7 +316,11 @@ impl HostLayers {
             or(&own.service_subnet, "10.96.0.0/12"),
             own.pod_subnet.clone(),
         ];
+        let addressed = spec.named_nodes().filter(|(pool, node)| {
+            [&spec.host, &pool.host, &node.host].iter().any(|own| network::placeholder(&own.network).is_some())
+        });
         Some(Box::new(Self {
+            addresses: addressed.map(|(_, node)| (node.name.to_string(), node.address.clone())).collect(),
             cluster: (*spec.host).clone(),
             pools: spec.pools.iter().filter_map(|pool| entry(pool.name.clone(), &pool.host)).collect(),
             nodes: spec.named_nodes().filter_map(|(_, node)| entry(node.name.to_string(), &node.host)).collect(),
@@ -316,6 +341,16 @@ impl Settings {
     /// cluster's networks and endpoints, and the hosts in `peers`.
     #[must_use]
     pub fn for_host(&self, pool: &str, node: &str, peers: &[String]) -> HostSettings {
+        let mut settings = self.merged_host(pool, node, peers);
+        network::fill(&mut settings.network, self.host_address(node).unwrap_or_default());
+        settings
+    }
+
+    fn host_address(&self, node: &str) -> Option<&str> {
+        self.host.as_ref()?.addresses.get(node).map(String::as_str)
+    }
+
+    fn merged_host(&self, pool: &str, node: &str, peers: &[String]) -> HostSettings {
         let mut settings = HostSettings::default();
         let Some(layers) = &self.host else { return settings };
         for own in [Some(&layers.cluster), layers.pools.get(pool), layers.nodes.get(node)].into_iter().flatten() {
@@ -339,10 +374,16 @@ impl Settings {
     #[must_use]
     pub fn host_digest(&self, pool: &str, node: &str) -> String {
         let Some(layers) = &self.host else { return String::new() };
-        let mut settings = self.for_host(pool, node, &[]);
+        let mut settings = self.merged_host(pool, node, &[]);
         for (_, path, _) in settings.sources_mut() {
             *path = layers.hashes.get(path).copied().unwrap_or_default().to_string();
         }
-        digest(json!(settings))
+        self.digest_with_address(&digest(json!(settings)), node)
+    }
+
+    /// Returns the [`Self::host_digest`] of a node without settings of its own, given that of its pool.
+    #[must_use]
+    pub fn digest_with_address(&self, of_pool: &str, node: &str) -> String {
+        self.host_address(node).map_or_else(|| of_pool.to_owned(), |address| digest(json!([of_pool, address])))
     }
 }

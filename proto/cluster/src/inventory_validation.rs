@@ -1,6 +1,7 @@
 //! Detects mistakes in the inventory, which is the list of named nodes in a cluster file. It finds
 //! two entries that describe the same machine, and entries with a wrong hardware identifier.
 
+use crate::facts::is_same_uuid;
 use crate::{ClusterSpec, Facts, NamedNode, Selector};
 
 /// The maximum number of near matches to report for a machine. A near match is a node in the
@@ -42,8 +43,9 @@ impl Selector {
     /// address, or if they share another hardware identifier and no field distinguishes them.
     #[must_use]
     pub fn is_same_machine(&self, other: &Self) -> bool {
+        let other_uuid = if is_same_uuid(&self.uuid, &other.uuid) { &self.uuid } else { &other.uuid };
         let marks = [
-            (&self.uuid, &other.uuid),
+            (&self.uuid, other_uuid),
             (&self.serial, &other.serial),
             (&self.board_serial, &other.board_serial),
             (&self.asset, &other.asset),
@@ -87,7 +89,7 @@ impl ClusterSpec {
     #[must_use]
     pub fn near_matches(&self, facts: &Facts) -> Vec<NearMatch<'_>> {
         let has_mark = |it: &Selector| {
-            same(&it.uuid, &facts.uuid) || same(&it.serial, &facts.serial) || share_mac(&it.macs, &facts.macs)
+            is_same_uuid(&it.uuid, &facts.uuid) || same(&it.serial, &facts.serial) || share_mac(&it.macs, &facts.macs)
         };
         let near: Vec<_> = self.named_nodes().filter(|(_, node)| has_mark(&node.selector)).collect();
         if near.len() > NEAR_MATCHES_MAX || near.iter().any(|(_, node)| facts.fit(&node.selector)) {
@@ -114,6 +116,7 @@ mod tests {
             ("mac=m1 serial=a", "mac=m1 serial=b", true),
             ("serial=a", "serial=A mac=m1", true),
             ("uuid=u serial=a", "uuid=u serial=b", false),
+            ("uuid=00112233-4455-6677-8899-aabbccddeeff", "uuid=33221100-5544-7766-8899-aabbccddeeff", true),
             ("uuid=u mac=m1", "uuid=u mac=m2", false),
             ("serial=a label.slot=1", "serial=a label.slot=2", false),
             ("product=box", "product=box", false),
@@ -135,5 +138,17 @@ mod tests {
         };
         assert_eq!(missing("a", "m2"), ["mac=m1", "serial=b"]);
         assert!(missing("a", "m1").is_empty() && missing("c", "m9").is_empty());
+    }
+
+    #[test]
+    fn uuid_in_the_other_byte_order_matches_fully_or_nearly() {
+        let selector = selector("uuid=33221100-5544-7766-8899-AABBCCDDEEFF serial=a");
+        let uuid = "00112233-4455-6677-8899-aabbccddeeff";
+        let facts = |serial: &str| Facts { uuid: uuid.into(), serial: serial.into(), ..Facts::default() };
+        assert!(facts("a").fit(&selector));
+        let nodes = vec![NamedNode { selector, ..NamedNode::new(NodeName::generate("a", "")) }];
+        let spec =
+            ClusterSpec { pools: vec![Pool { nodes, ..Pool::new("w", Role::Worker) }], ..ClusterSpec::default() };
+        assert_eq!(spec.near_matches(&facts("b"))[0].missing, ["serial=a"]);
     }
 }

@@ -272,6 +272,9 @@ pub struct NamedNode {
     /// The host settings that the machine has in addition to its pool's.
     #[serde(default, skip_serializing_if = "is_default")]
     pub host: Box<host::HostSettings>,
+    /// The disk for the pool's OS image. Replaces the pool's `install.disk`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub disk: Box<install::disk::DiskSelector>,
     /// The labels of the Node, which add to and override those of its pool.
     #[serde(default, skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
@@ -462,6 +465,7 @@ impl NamedNode {
             provider_id: String::new(),
             selector: Selector::default(),
             host: Box::default(),
+            disk: Box::default(),
             labels: BTreeMap::new(),
         }
     }

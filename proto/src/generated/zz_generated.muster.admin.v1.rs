@@ -3,8 +3,8 @@
 /// docs/reference/conditions.md lists the types and their reasons.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Condition {
-    /// The condition type, such as EtcdQuorum. True means healthy for every type except Drifted, which
-    /// is unhealthy when True and is omitted when there is no drift.
+    /// The condition type, such as EtcdQuorum. True means healthy for every type except Drifted and
+    /// DiskDegraded, which are unhealthy when True and are omitted otherwise.
     #[prost(string, tag = "1")]
     pub r#type: ::prost::alloc::string::String,
     #[prost(enumeration = "condition::Status", tag = "2")]
@@ -224,7 +224,7 @@ pub mod operation {
     /// A node that the operation acts on.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
     pub struct Target {
-        /// The node ID.
+        /// The node ID, or the node name in an operation that PowerService has started.
         #[prost(string, tag = "1")]
         pub node: ::prost::alloc::string::String,
         #[prost(string, tag = "2")]
@@ -4111,12 +4111,15 @@ pub struct Node {
     /// The generation of the cluster's configuration that the node runs. 0 if it has reported none.
     #[prost(uint64, tag = "143")]
     pub configuration_generation: u64,
-    /// The stable ID of the disk whose data a user has agreed to destroy. Empty if there is none.
-    #[prost(string, tag = "144")]
-    pub wipe_disk: ::prost::alloc::string::String,
+    /// The stable IDs of the disks whose data a user has agreed to destroy.
+    #[prost(string, repeated, tag = "144")]
+    pub wipe_disks: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Whether Muster has installed the machine's operating system, so that it boots from its disk.
     #[prost(bool, tag = "145")]
     pub os_installed: bool,
+    /// Whether the machine is known to be off, and its Node gets the out-of-service taint.
+    #[prost(bool, tag = "150")]
+    pub fenced: bool,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -4370,9 +4373,10 @@ pub struct WipeDiskRequest {
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
-    /// The disk's stable ID, from the node's facts. Empty cancels the consent.
-    #[prost(string, tag = "3")]
-    pub disk: ::prost::alloc::string::String,
+    /// The disks' stable IDs, from the node's facts. They replace an earlier consent, so an empty list
+    /// cancels it.
+    #[prost(string, repeated, tag = "3")]
+    pub disks: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The revision of the facts that the user saw. The consent is refused if it has changed.
     #[prost(uint64, tag = "4")]
     pub facts_revision: u64,
@@ -4806,7 +4810,7 @@ pub mod node_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.NodeService", "AdoptNode"));
             self.inner.unary(req, path, codec).await
         }
-        /// Allows the install-os job to destroy the data on one disk of a machine, or cancels that consent.
+        /// Allows the install-os job to destroy the data on disks of a machine, or cancels that consent.
         /// Fails if the machine may be an etcd member. See docs/provisioning/empty-rack.md.
         pub async fn wipe_disk(
             &mut self,
@@ -4979,7 +4983,7 @@ pub mod node_service_server {
             &self,
             request: tonic::Request<super::NodeRequest>,
         ) -> std::result::Result<tonic::Response<super::Node>, tonic::Status>;
-        /// Allows the install-os job to destroy the data on one disk of a machine, or cancels that consent.
+        /// Allows the install-os job to destroy the data on disks of a machine, or cancels that consent.
         /// Fails if the machine may be an etcd member. See docs/provisioning/empty-rack.md.
         async fn wipe_disk(
             &self,
@@ -5798,6 +5802,773 @@ pub mod node_service_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "muster.admin.v1.NodeService";
     impl<T> tonic::server::NamedService for NodeServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Bmc {
+    /// The cluster's name.
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The node name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// The URL of the Redfish ComputerSystem.
+    #[prost(string, tag = "3")]
+    pub url: ::prost::alloc::string::String,
+    /// The pinned certificate's fingerprint, as `sha256:HEX`.
+    #[prost(string, tag = "4")]
+    pub certificate: ::prost::alloc::string::String,
+    /// The system's UUID when it was bound. Empty if it has none.
+    #[prost(string, tag = "5")]
+    pub uuid: ::prost::alloc::string::String,
+    /// The system's serial number when it was bound. Empty if it has none.
+    #[prost(string, tag = "6")]
+    pub serial: ::prost::alloc::string::String,
+    /// The pool of the node, or of the row in the cluster file.
+    #[prost(string, tag = "7")]
+    pub pool: ::prost::alloc::string::String,
+    /// The ID of the node with this name. Empty if there is none.
+    #[prost(string, tag = "8")]
+    pub node: ::prost::alloc::string::String,
+    #[prost(bool, tag = "9")]
+    pub fenced: bool,
+    /// From GetPowerState: On, Off, Changing or Unknown.
+    #[prost(string, tag = "10")]
+    pub power_state: ::prost::alloc::string::String,
+    /// From GetPowerState: why the power state is Unknown.
+    #[prost(string, tag = "11")]
+    pub problem: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct BindBmcRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The name of a node, or of a row of the cluster file.
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
+    /// The BMC, as HOST\[:PORT\] or as an https URL, which may name a ComputerSystem.
+    #[prost(string, tag = "4")]
+    pub url: ::prost::alloc::string::String,
+    /// The SHA-256 fingerprint of the BMC's certificate, in hexadecimal.
+    #[prost(string, tag = "5")]
+    pub certificate: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub username: ::prost::alloc::string::String,
+    /// Stored sealed. No RPC returns it.
+    #[prost(string, tag = "7")]
+    pub password: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BmcRequest {
+    /// Required for UnbindBmc.
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListBmcsRequest {
+    /// The cluster's name, ID or unique ID prefix. May be empty if there is only one.
+    #[prost(string, tag = "1")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The maximum number of items to return. The default and the limit are 1,000.
+    #[prost(uint32, tag = "100")]
+    pub page_size: u32,
+    /// The next_page_token of the previous response. The other fields must be unchanged.
+    #[prost(string, tag = "101")]
+    pub page_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BmcList {
+    #[prost(message, repeated, tag = "1")]
+    pub items: ::prost::alloc::vec::Vec<Bmc>,
+    /// The page_token of the next page, which may be empty. Empty if this is the last page.
+    #[prost(string, tag = "100")]
+    pub next_page_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PowerRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    /// The node names.
+    #[prost(string, repeated, tag = "3")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(enumeration = "power_request::Action", tag = "4")]
+    pub action: i32,
+    /// Start regardless of a pause or the pool's budget. Unfence then does not wait for volumes to detach.
+    #[prost(bool, tag = "5")]
+    pub now: bool,
+    /// For On and Cycle, boot from the network once.
+    #[prost(bool, tag = "6")]
+    pub network_boot: bool,
+    /// For Provision and Reinstall, approve the only machine that claims a row shortly after its power-on.
+    /// Requires an administrator of the whole fleet.
+    #[prost(bool, tag = "7")]
+    pub trust_boot_network: bool,
+    /// For Provision, the maximum number of machines that boot at once. The default is 10.
+    #[prost(uint32, tag = "8")]
+    pub batch_size: u32,
+    /// For Reinstall.
+    #[prost(message, optional, tag = "9")]
+    pub drain: ::core::option::Option<DrainOptions>,
+}
+/// Nested message and enum types in `PowerRequest`.
+pub mod power_request {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Action {
+        Unspecified = 0,
+        On = 1,
+        /// Cut the power, without a drain or a shutdown.
+        Off = 2,
+        Cycle = 3,
+        /// Cut the power, read back Off, and set the Node's out-of-service taint.
+        Fence = 4,
+        /// Set that taint, because the user has confirmed that the machine is off.
+        FencePoweredOff = 5,
+        Unfence = 6,
+        /// Take rows of the cluster file from powered off to Ready.
+        Provision = 7,
+        /// Remove nodes from their cluster, and install their machines again.
+        Reinstall = 8,
+    }
+    impl Action {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "Unspecified",
+                Self::On => "On",
+                Self::Off => "Off",
+                Self::Cycle => "Cycle",
+                Self::Fence => "Fence",
+                Self::FencePoweredOff => "FencePoweredOff",
+                Self::Unfence => "Unfence",
+                Self::Provision => "Provision",
+                Self::Reinstall => "Reinstall",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "Unspecified" => Some(Self::Unspecified),
+                "On" => Some(Self::On),
+                "Off" => Some(Self::Off),
+                "Cycle" => Some(Self::Cycle),
+                "Fence" => Some(Self::Fence),
+                "FencePoweredOff" => Some(Self::FencePoweredOff),
+                "Unfence" => Some(Self::Unfence),
+                "Provision" => Some(Self::Provision),
+                "Reinstall" => Some(Self::Reinstall),
+                _ => None,
+            }
+        }
+    }
+}
+/// Generated client implementations.
+pub mod power_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Power control, fencing and provisioning through Redfish. Machines are named by their node names,
+    /// because a row of the cluster file has no node before it boots. See docs/provisioning/power.md.
+    #[derive(Debug, Clone)]
+    pub struct PowerServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl PowerServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> PowerServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> PowerServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            PowerServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Verifies a BMC's certificate, credentials and system, and binds it to a node name. Without
+        /// `certificate`, sends no credentials and binds nothing: it returns the certificate to confirm.
+        pub async fn bind_bmc(
+            &mut self,
+            request: impl tonic::IntoRequest<super::BindBmcRequest>,
+        ) -> std::result::Result<tonic::Response<super::Bmc>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.PowerService/BindBmc",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.PowerService", "BindBmc"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Unbinds a BMC, and discards its credentials. Returns it without an address.
+        pub async fn unbind_bmc(
+            &mut self,
+            request: impl tonic::IntoRequest<super::BmcRequest>,
+        ) -> std::result::Result<tonic::Response<super::Bmc>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.PowerService/UnbindBmc",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.PowerService", "UnbindBmc"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn list_bmcs(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListBmcsRequest>,
+        ) -> std::result::Result<tonic::Response<super::BmcList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.PowerService/ListBmcs",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.PowerService", "ListBmcs"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Asks a BMC for its machine's power state. A BMC that does not answer yields `Bmc.problem`.
+        pub async fn get_power_state(
+            &mut self,
+            request: impl tonic::IntoRequest<super::BmcRequest>,
+        ) -> std::result::Result<tonic::Response<super::Bmc>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.PowerService/GetPowerState",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.PowerService", "GetPowerState"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Starts an operation on machines, which replaces their other power work. The request is accepted for
+        /// all machines or for none.
+        pub async fn request_power(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PowerRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.PowerService/RequestPower",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.PowerService", "RequestPower"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod power_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with PowerServiceServer.
+    #[async_trait]
+    pub trait PowerService: std::marker::Send + std::marker::Sync + 'static {
+        /// Verifies a BMC's certificate, credentials and system, and binds it to a node name. Without
+        /// `certificate`, sends no credentials and binds nothing: it returns the certificate to confirm.
+        async fn bind_bmc(
+            &self,
+            request: tonic::Request<super::BindBmcRequest>,
+        ) -> std::result::Result<tonic::Response<super::Bmc>, tonic::Status>;
+        /// Unbinds a BMC, and discards its credentials. Returns it without an address.
+        async fn unbind_bmc(
+            &self,
+            request: tonic::Request<super::BmcRequest>,
+        ) -> std::result::Result<tonic::Response<super::Bmc>, tonic::Status>;
+        async fn list_bmcs(
+            &self,
+            request: tonic::Request<super::ListBmcsRequest>,
+        ) -> std::result::Result<tonic::Response<super::BmcList>, tonic::Status>;
+        /// Asks a BMC for its machine's power state. A BMC that does not answer yields `Bmc.problem`.
+        async fn get_power_state(
+            &self,
+            request: tonic::Request<super::BmcRequest>,
+        ) -> std::result::Result<tonic::Response<super::Bmc>, tonic::Status>;
+        /// Starts an operation on machines, which replaces their other power work. The request is accepted for
+        /// all machines or for none.
+        async fn request_power(
+            &self,
+            request: tonic::Request<super::PowerRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
+    }
+    /// Power control, fencing and provisioning through Redfish. Machines are named by their node names,
+    /// because a row of the cluster file has no node before it boots. See docs/provisioning/power.md.
+    #[derive(Debug)]
+    pub struct PowerServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> PowerServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for PowerServiceServer<T>
+    where
+        T: PowerService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/muster.admin.v1.PowerService/BindBmc" => {
+                    #[allow(non_camel_case_types)]
+                    struct BindBmcSvc<T: PowerService>(pub Arc<T>);
+                    impl<
+                        T: PowerService,
+                    > tonic::server::UnaryService<super::BindBmcRequest>
+                    for BindBmcSvc<T> {
+                        type Response = super::Bmc;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BindBmcRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PowerService>::bind_bmc(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BindBmcSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.PowerService/UnbindBmc" => {
+                    #[allow(non_camel_case_types)]
+                    struct UnbindBmcSvc<T: PowerService>(pub Arc<T>);
+                    impl<T: PowerService> tonic::server::UnaryService<super::BmcRequest>
+                    for UnbindBmcSvc<T> {
+                        type Response = super::Bmc;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BmcRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PowerService>::unbind_bmc(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UnbindBmcSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.PowerService/ListBmcs" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListBmcsSvc<T: PowerService>(pub Arc<T>);
+                    impl<
+                        T: PowerService,
+                    > tonic::server::UnaryService<super::ListBmcsRequest>
+                    for ListBmcsSvc<T> {
+                        type Response = super::BmcList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListBmcsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PowerService>::list_bmcs(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListBmcsSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.PowerService/GetPowerState" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetPowerStateSvc<T: PowerService>(pub Arc<T>);
+                    impl<T: PowerService> tonic::server::UnaryService<super::BmcRequest>
+                    for GetPowerStateSvc<T> {
+                        type Response = super::Bmc;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BmcRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PowerService>::get_power_state(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetPowerStateSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.PowerService/RequestPower" => {
+                    #[allow(non_camel_case_types)]
+                    struct RequestPowerSvc<T: PowerService>(pub Arc<T>);
+                    impl<
+                        T: PowerService,
+                    > tonic::server::UnaryService<super::PowerRequest>
+                    for RequestPowerSvc<T> {
+                        type Response = super::OperationList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PowerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PowerService>::request_power(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RequestPowerSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for PowerServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "muster.admin.v1.PowerService";
+    impl<T> tonic::server::NamedService for PowerServiceServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
@@ -10130,6 +10901,9 @@ pub mod event {
         MaintenanceWaiting = 397,
         MaintenanceFailed = 398,
         MaintenanceEnded = 399,
+        BmcChanged = 460,
+        NodeFenced = 461,
+        FenceEnded = 462,
         JobSubmitted = 84,
         JobDone = 85,
         JobCancelled = 86,
@@ -10241,6 +11015,9 @@ pub mod event {
                 Self::MaintenanceWaiting => "MaintenanceWaiting",
                 Self::MaintenanceFailed => "MaintenanceFailed",
                 Self::MaintenanceEnded => "MaintenanceEnded",
+                Self::BmcChanged => "BmcChanged",
+                Self::NodeFenced => "NodeFenced",
+                Self::FenceEnded => "FenceEnded",
                 Self::JobSubmitted => "JobSubmitted",
                 Self::JobDone => "JobDone",
                 Self::JobCancelled => "JobCancelled",
@@ -10349,6 +11126,9 @@ pub mod event {
                 "MaintenanceWaiting" => Some(Self::MaintenanceWaiting),
                 "MaintenanceFailed" => Some(Self::MaintenanceFailed),
                 "MaintenanceEnded" => Some(Self::MaintenanceEnded),
+                "BmcChanged" => Some(Self::BmcChanged),
+                "NodeFenced" => Some(Self::NodeFenced),
+                "FenceEnded" => Some(Self::FenceEnded),
                 "JobSubmitted" => Some(Self::JobSubmitted),
                 "JobDone" => Some(Self::JobDone),
                 "JobCancelled" => Some(Self::JobCancelled),

@@ -2979,6 +2979,697 @@ impl<'de> serde::Deserialize<'de> for BackupPart {
         deserializer.deserialize_struct("muster.admin.v1.BackupPart", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for BindBmcRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.BindBmcRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        if true {
+            struct_ser.serialize_field("certificate", &self.certificate)?;
+        }
+        if true {
+            struct_ser.serialize_field("username", &self.username)?;
+        }
+        if true {
+            struct_ser.serialize_field("password", &self.password)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for BindBmcRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "name",
+            "url",
+            "certificate",
+            "username",
+            "password",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Name,
+            Url,
+            Certificate,
+            Username,
+            Password,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "name" => Ok(GeneratedField::Name),
+                            "url" => Ok(GeneratedField::Url),
+                            "certificate" => Ok(GeneratedField::Certificate),
+                            "username" => Ok(GeneratedField::Username),
+                            "password" => Ok(GeneratedField::Password),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = BindBmcRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.BindBmcRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<BindBmcRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut name__ = None;
+                let mut url__ = None;
+                let mut certificate__ = None;
+                let mut username__ = None;
+                let mut password__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Certificate => {
+                            if certificate__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificate"));
+                            }
+                            certificate__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Username => {
+                            if username__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("username"));
+                            }
+                            username__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Password => {
+                            if password__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("password"));
+                            }
+                            password__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(BindBmcRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    url: url__.unwrap_or_default(),
+                    certificate: certificate__.unwrap_or_default(),
+                    username: username__.unwrap_or_default(),
+                    password: password__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.BindBmcRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for Bmc {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Bmc", len)?;
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if true {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        if true {
+            struct_ser.serialize_field("certificate", &self.certificate)?;
+        }
+        if true {
+            struct_ser.serialize_field("uuid", &self.uuid)?;
+        }
+        if true {
+            struct_ser.serialize_field("serial", &self.serial)?;
+        }
+        if true {
+            struct_ser.serialize_field("pool", &self.pool)?;
+        }
+        if true {
+            struct_ser.serialize_field("node", &self.node)?;
+        }
+        if true {
+            struct_ser.serialize_field("fenced", &self.fenced)?;
+        }
+        if true {
+            struct_ser.serialize_field("powerState", &self.power_state)?;
+        }
+        if true {
+            struct_ser.serialize_field("problem", &self.problem)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Bmc {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster",
+            "name",
+            "url",
+            "certificate",
+            "uuid",
+            "serial",
+            "pool",
+            "node",
+            "fenced",
+            "power_state",
+            "powerState",
+            "problem",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Cluster,
+            Name,
+            Url,
+            Certificate,
+            Uuid,
+            Serial,
+            Pool,
+            Node,
+            Fenced,
+            PowerState,
+            Problem,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "name" => Ok(GeneratedField::Name),
+                            "url" => Ok(GeneratedField::Url),
+                            "certificate" => Ok(GeneratedField::Certificate),
+                            "uuid" => Ok(GeneratedField::Uuid),
+                            "serial" => Ok(GeneratedField::Serial),
+                            "pool" => Ok(GeneratedField::Pool),
+                            "node" => Ok(GeneratedField::Node),
+                            "fenced" => Ok(GeneratedField::Fenced),
+                            "powerState" | "power_state" => Ok(GeneratedField::PowerState),
+                            "problem" => Ok(GeneratedField::Problem),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Bmc;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Bmc")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Bmc, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster__ = None;
+                let mut name__ = None;
+                let mut url__ = None;
+                let mut certificate__ = None;
+                let mut uuid__ = None;
+                let mut serial__ = None;
+                let mut pool__ = None;
+                let mut node__ = None;
+                let mut fenced__ = None;
+                let mut power_state__ = None;
+                let mut problem__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Certificate => {
+                            if certificate__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificate"));
+                            }
+                            certificate__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Uuid => {
+                            if uuid__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("uuid"));
+                            }
+                            uuid__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Serial => {
+                            if serial__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("serial"));
+                            }
+                            serial__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Pool => {
+                            if pool__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pool"));
+                            }
+                            pool__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Node => {
+                            if node__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("node"));
+                            }
+                            node__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Fenced => {
+                            if fenced__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fenced"));
+                            }
+                            fenced__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PowerState => {
+                            if power_state__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("powerState"));
+                            }
+                            power_state__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Problem => {
+                            if problem__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("problem"));
+                            }
+                            problem__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Bmc {
+                    cluster: cluster__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    url: url__.unwrap_or_default(),
+                    certificate: certificate__.unwrap_or_default(),
+                    uuid: uuid__.unwrap_or_default(),
+                    serial: serial__.unwrap_or_default(),
+                    pool: pool__.unwrap_or_default(),
+                    node: node__.unwrap_or_default(),
+                    fenced: fenced__.unwrap_or_default(),
+                    power_state: power_state__.unwrap_or_default(),
+                    problem: problem__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Bmc", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for BmcList {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.BmcList", len)?;
+        if true {
+            struct_ser.serialize_field("items", &self.items)?;
+        }
+        if true {
+            struct_ser.serialize_field("nextPageToken", &self.next_page_token)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for BmcList {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "items",
+            "next_page_token",
+            "nextPageToken",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Items,
+            NextPageToken,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "items" => Ok(GeneratedField::Items),
+                            "nextPageToken" | "next_page_token" => Ok(GeneratedField::NextPageToken),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = BmcList;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.BmcList")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<BmcList, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut items__ = None;
+                let mut next_page_token__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Items => {
+                            if items__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("items"));
+                            }
+                            items__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NextPageToken => {
+                            if next_page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nextPageToken"));
+                            }
+                            next_page_token__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(BmcList {
+                    items: items__.unwrap_or_default(),
+                    next_page_token: next_page_token__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.BmcList", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for BmcRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.BmcRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for BmcRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "name",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Name,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "name" => Ok(GeneratedField::Name),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = BmcRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.BmcRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<BmcRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut name__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(BmcRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.BmcRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for BootFile {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -9558,6 +10249,9 @@ impl serde::Serialize for event::Reason {
             Self::MaintenanceWaiting => "MaintenanceWaiting",
             Self::MaintenanceFailed => "MaintenanceFailed",
             Self::MaintenanceEnded => "MaintenanceEnded",
+            Self::BmcChanged => "BmcChanged",
+            Self::NodeFenced => "NodeFenced",
+            Self::FenceEnded => "FenceEnded",
             Self::JobSubmitted => "JobSubmitted",
             Self::JobDone => "JobDone",
             Self::JobCancelled => "JobCancelled",
@@ -9672,6 +10366,9 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "MaintenanceWaiting",
             "MaintenanceFailed",
             "MaintenanceEnded",
+            "BmcChanged",
+            "NodeFenced",
+            "FenceEnded",
             "JobSubmitted",
             "JobDone",
             "JobCancelled",
@@ -9815,6 +10512,9 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "MaintenanceWaiting" => Ok(event::Reason::MaintenanceWaiting),
                     "MaintenanceFailed" => Ok(event::Reason::MaintenanceFailed),
                     "MaintenanceEnded" => Ok(event::Reason::MaintenanceEnded),
+                    "BmcChanged" => Ok(event::Reason::BmcChanged),
+                    "NodeFenced" => Ok(event::Reason::NodeFenced),
+                    "FenceEnded" => Ok(event::Reason::FenceEnded),
                     "JobSubmitted" => Ok(event::Reason::JobSubmitted),
                     "JobDone" => Ok(event::Reason::JobDone),
                     "JobCancelled" => Ok(event::Reason::JobCancelled),
@@ -12787,6 +13487,135 @@ impl<'de> serde::Deserialize<'de> for ListArtifactsRequest {
         deserializer.deserialize_struct("muster.admin.v1.ListArtifactsRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for ListBmcsRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ListBmcsRequest", len)?;
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageSize", &self.page_size)?;
+        }
+        if true {
+            struct_ser.serialize_field("pageToken", &self.page_token)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ListBmcsRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "cluster",
+            "page_size",
+            "pageSize",
+            "page_token",
+            "pageToken",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Cluster,
+            PageSize,
+            PageToken,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "pageSize" | "page_size" => Ok(GeneratedField::PageSize),
+                            "pageToken" | "page_token" => Ok(GeneratedField::PageToken),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ListBmcsRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ListBmcsRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ListBmcsRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut cluster__ = None;
+                let mut page_size__ = None;
+                let mut page_token__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PageSize => {
+                            if page_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageSize"));
+                            }
+                            page_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::PageToken => {
+                            if page_token__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pageToken"));
+                            }
+                            page_token__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ListBmcsRequest {
+                    cluster: cluster__.unwrap_or_default(),
+                    page_size: page_size__.unwrap_or_default(),
+                    page_token: page_token__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ListBmcsRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ListClustersRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -15146,6 +15975,9 @@ impl serde::Serialize for Node {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -15311,10 +16143,13 @@ impl serde::Serialize for Node {
             struct_ser.serialize_field("configurationGeneration", ToString::to_string(&self.configuration_generation).as_str())?;
         }
         if true {
-            struct_ser.serialize_field("wipeDisk", &self.wipe_disk)?;
+            struct_ser.serialize_field("wipeDisks", &self.wipe_disks)?;
         }
         if true {
             struct_ser.serialize_field("osInstalled", &self.os_installed)?;
+        }
+        if true {
+            struct_ser.serialize_field("fenced", &self.fenced)?;
         }
         struct_ser.end()
     }
@@ -15401,10 +16236,11 @@ impl<'de> serde::Deserialize<'de> for Node {
             "userReasons",
             "configuration_generation",
             "configurationGeneration",
-            "wipe_disk",
-            "wipeDisk",
+            "wipe_disks",
+            "wipeDisks",
             "os_installed",
             "osInstalled",
+            "fenced",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -15460,8 +16296,9 @@ impl<'de> serde::Deserialize<'de> for Node {
             Conditions,
             UserReasons,
             ConfigurationGeneration,
-            WipeDisk,
+            WipeDisks,
             OsInstalled,
+            Fenced,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -15534,8 +16371,9 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "conditions" => Ok(GeneratedField::Conditions),
                             "userReasons" | "user_reasons" => Ok(GeneratedField::UserReasons),
                             "configurationGeneration" | "configuration_generation" => Ok(GeneratedField::ConfigurationGeneration),
-                            "wipeDisk" | "wipe_disk" => Ok(GeneratedField::WipeDisk),
+                            "wipeDisks" | "wipe_disks" => Ok(GeneratedField::WipeDisks),
                             "osInstalled" | "os_installed" => Ok(GeneratedField::OsInstalled),
+                            "fenced" => Ok(GeneratedField::Fenced),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -15606,8 +16444,9 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut conditions__ = None;
                 let mut user_reasons__ = None;
                 let mut configuration_generation__ = None;
-                let mut wipe_disk__ = None;
+                let mut wipe_disks__ = None;
                 let mut os_installed__ = None;
+                let mut fenced__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -15924,17 +16763,23 @@ impl<'de> serde::Deserialize<'de> for Node {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::WipeDisk => {
-                            if wipe_disk__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("wipeDisk"));
+                        GeneratedField::WipeDisks => {
+                            if wipe_disks__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("wipeDisks"));
                             }
-                            wipe_disk__ = Some(map_.next_value()?);
+                            wipe_disks__ = Some(map_.next_value()?);
                         }
                         GeneratedField::OsInstalled => {
                             if os_installed__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("osInstalled"));
                             }
                             os_installed__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Fenced => {
+                            if fenced__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fenced"));
+                            }
+                            fenced__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -15990,8 +16835,9 @@ impl<'de> serde::Deserialize<'de> for Node {
                     conditions: conditions__.unwrap_or_default(),
                     user_reasons: user_reasons__.unwrap_or_default(),
                     configuration_generation: configuration_generation__.unwrap_or_default(),
-                    wipe_disk: wipe_disk__.unwrap_or_default(),
+                    wipe_disks: wipe_disks__.unwrap_or_default(),
                     os_installed: os_installed__.unwrap_or_default(),
+                    fenced: fenced__.unwrap_or_default(),
                 })
             }
         }
@@ -18102,6 +18948,333 @@ impl<'de> serde::Deserialize<'de> for PkiFile {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.PkiFile", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for PowerRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PowerRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            struct_ser.serialize_field("names", &self.names)?;
+        }
+        if true {
+            let v = power_request::Action::try_from(self.action)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.action)))?;
+            struct_ser.serialize_field("action", &v)?;
+        }
+        if true {
+            struct_ser.serialize_field("now", &self.now)?;
+        }
+        if true {
+            struct_ser.serialize_field("networkBoot", &self.network_boot)?;
+        }
+        if true {
+            struct_ser.serialize_field("trustBootNetwork", &self.trust_boot_network)?;
+        }
+        if true {
+            struct_ser.serialize_field("batchSize", &self.batch_size)?;
+        }
+        if let Some(v) = self.drain.as_ref() {
+            struct_ser.serialize_field("drain", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for PowerRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "names",
+            "action",
+            "now",
+            "network_boot",
+            "networkBoot",
+            "trust_boot_network",
+            "trustBootNetwork",
+            "batch_size",
+            "batchSize",
+            "drain",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Names,
+            Action,
+            Now,
+            NetworkBoot,
+            TrustBootNetwork,
+            BatchSize,
+            Drain,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "names" => Ok(GeneratedField::Names),
+                            "action" => Ok(GeneratedField::Action),
+                            "now" => Ok(GeneratedField::Now),
+                            "networkBoot" | "network_boot" => Ok(GeneratedField::NetworkBoot),
+                            "trustBootNetwork" | "trust_boot_network" => Ok(GeneratedField::TrustBootNetwork),
+                            "batchSize" | "batch_size" => Ok(GeneratedField::BatchSize),
+                            "drain" => Ok(GeneratedField::Drain),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = PowerRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.PowerRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PowerRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut names__ = None;
+                let mut action__ = None;
+                let mut now__ = None;
+                let mut network_boot__ = None;
+                let mut trust_boot_network__ = None;
+                let mut batch_size__ = None;
+                let mut drain__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Names => {
+                            if names__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("names"));
+                            }
+                            names__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Action => {
+                            if action__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("action"));
+                            }
+                            action__ = Some(map_.next_value::<power_request::Action>()? as i32);
+                        }
+                        GeneratedField::Now => {
+                            if now__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("now"));
+                            }
+                            now__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::NetworkBoot => {
+                            if network_boot__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("networkBoot"));
+                            }
+                            network_boot__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::TrustBootNetwork => {
+                            if trust_boot_network__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("trustBootNetwork"));
+                            }
+                            trust_boot_network__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::BatchSize => {
+                            if batch_size__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("batchSize"));
+                            }
+                            batch_size__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Drain => {
+                            if drain__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("drain"));
+                            }
+                            drain__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(PowerRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    names: names__.unwrap_or_default(),
+                    action: action__.unwrap_or_default(),
+                    now: now__.unwrap_or_default(),
+                    network_boot: network_boot__.unwrap_or_default(),
+                    trust_boot_network: trust_boot_network__.unwrap_or_default(),
+                    batch_size: batch_size__.unwrap_or_default(),
+                    drain: drain__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.PowerRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for power_request::Action {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "Unspecified",
+            Self::On => "On",
+            Self::Off => "Off",
+            Self::Cycle => "Cycle",
+            Self::Fence => "Fence",
+            Self::FencePoweredOff => "FencePoweredOff",
+            Self::Unfence => "Unfence",
+            Self::Provision => "Provision",
+            Self::Reinstall => "Reinstall",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for power_request::Action {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "Unspecified",
+            "On",
+            "Off",
+            "Cycle",
+            "Fence",
+            "FencePoweredOff",
+            "Unfence",
+            "Provision",
+            "Reinstall",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = power_request::Action;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "Unspecified" => Ok(power_request::Action::Unspecified),
+                    "On" => Ok(power_request::Action::On),
+                    "Off" => Ok(power_request::Action::Off),
+                    "Cycle" => Ok(power_request::Action::Cycle),
+                    "Fence" => Ok(power_request::Action::Fence),
+                    "FencePoweredOff" => Ok(power_request::Action::FencePoweredOff),
+                    "Unfence" => Ok(power_request::Action::Unfence),
+                    "Provision" => Ok(power_request::Action::Provision),
+                    "Reinstall" => Ok(power_request::Action::Reinstall),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for Problem {
@@ -28364,7 +29537,7 @@ impl serde::Serialize for WipeDiskRequest {
             struct_ser.serialize_field("node", &self.node)?;
         }
         if true {
-            struct_ser.serialize_field("disk", &self.disk)?;
+            struct_ser.serialize_field("disks", &self.disks)?;
         }
         if true {
             #[allow(clippy::needless_borrow)]
@@ -28384,7 +29557,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
             "request_id",
             "requestId",
             "node",
-            "disk",
+            "disks",
             "facts_revision",
             "factsRevision",
         ];
@@ -28393,7 +29566,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
         enum GeneratedField {
             RequestId,
             Node,
-            Disk,
+            Disks,
             FactsRevision,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -28418,7 +29591,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                         match value {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "node" => Ok(GeneratedField::Node),
-                            "disk" => Ok(GeneratedField::Disk),
+                            "disks" => Ok(GeneratedField::Disks),
                             "factsRevision" | "facts_revision" => Ok(GeneratedField::FactsRevision),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -28441,7 +29614,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
             {
                 let mut request_id__ = None;
                 let mut node__ = None;
-                let mut disk__ = None;
+                let mut disks__ = None;
                 let mut facts_revision__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -28457,11 +29630,11 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                             }
                             node__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Disk => {
-                            if disk__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("disk"));
+                        GeneratedField::Disks => {
+                            if disks__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disks"));
                             }
-                            disk__ = Some(map_.next_value()?);
+                            disks__ = Some(map_.next_value()?);
                         }
                         GeneratedField::FactsRevision => {
                             if facts_revision__.is_some() {
@@ -28476,7 +29649,7 @@ impl<'de> serde::Deserialize<'de> for WipeDiskRequest {
                 Ok(WipeDiskRequest {
                     request_id: request_id__.unwrap_or_default(),
                     node: node__.unwrap_or_default(),
-                    disk: disk__.unwrap_or_default(),
+                    disks: disks__.unwrap_or_default(),
                     facts_revision: facts_revision__.unwrap_or_default(),
                 })
             }

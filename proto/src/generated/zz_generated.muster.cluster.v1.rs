@@ -80,9 +80,14 @@ pub struct DiskSelector {
     /// The model. `*` matches any text.
     #[prost(string, tag = "3")]
     pub model: ::prost::alloc::string::String,
-    /// The serial number. `*` matches any text.
+    /// The serial number, or several separated by commas. `*` matches any text.
     #[prost(string, tag = "4")]
     pub serial: ::prost::alloc::string::String,
+    /// How to choose if too many disks match, and all have the same size. If absent, the installation
+    /// stops.
+    /// One of: first.
+    #[prost(string, optional, tag = "5")]
+    pub pick: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The options of a drain, which match those of `kubectl drain`. DaemonSet Pods are always ignored.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -155,6 +160,10 @@ pub struct HostSettings {
     /// The PEM files with CAs for the system's trust store, relative to the cluster file.
     #[prost(string, repeated, tag = "8")]
     pub trusted_cas: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The ports, bonds, VLANs, addresses, routes and DNS servers, in netplan's format: a JSON object or
+    /// null. `{address}` stands for the node's `address`.
+    #[prost(message, optional, tag = "9")]
+    pub network: ::core::option::Option<crate::Struct>,
 }
 /// An HTTP proxy.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -175,7 +184,8 @@ pub struct HttpProxy {
 /// What the agent installs on a pool's machines after their approval.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Install {
-    /// The disk for `osImage`. Exactly one disk of each machine must match.
+    /// The disk for `osImage`. Without `pick`, exactly one disk of each machine must match, or 2 for a
+    /// mirror.
     #[prost(message, optional, tag = "1")]
     pub disk: ::core::option::Option<DiskSelector>,
     /// The name of an uploaded OS image. Machines that run from memory write it to a disk, and reboot
@@ -191,6 +201,9 @@ pub struct Install {
     /// One of: bundle, packages.
     #[prost(string, optional, tag = "4")]
     pub software: ::core::option::Option<::prost::alloc::string::String>,
+    /// Whether `osImage` is installed to 2 disks, as a software RAID 1.
+    #[prost(bool, tag = "5")]
+    pub mirror: bool,
 }
 /// User-supplied fields that are merged into the generated kubeadm configuration. Each is a JSON
 /// object or null.
@@ -291,6 +304,9 @@ pub struct NamedNode {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// The disk for the pool's OS image. Replaces the pool's `install.disk`.
+    #[prost(message, optional, tag = "7")]
+    pub disk: ::core::option::Option<DiskSelector>,
 }
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).

@@ -475,6 +475,9 @@ impl serde::Serialize for DiskSelector {
         if !self.serial.is_empty() {
             len += 1;
         }
+        if self.pick.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.DiskSelector", len)?;
         if !self.max_size.is_empty() {
             struct_ser.serialize_field("maxSize", &self.max_size)?;
@@ -487,6 +490,9 @@ impl serde::Serialize for DiskSelector {
         }
         if !self.serial.is_empty() {
             struct_ser.serialize_field("serial", &self.serial)?;
+        }
+        if let Some(v) = self.pick.as_ref() {
+            struct_ser.serialize_field("pick", v)?;
         }
         struct_ser.end()
     }
@@ -504,6 +510,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
             "minSize",
             "model",
             "serial",
+            "pick",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -512,6 +519,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
             MinSize,
             Model,
             Serial,
+            Pick,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -537,6 +545,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                             "minSize" | "min_size" => Ok(GeneratedField::MinSize),
                             "model" => Ok(GeneratedField::Model),
                             "serial" => Ok(GeneratedField::Serial),
+                            "pick" => Ok(GeneratedField::Pick),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -560,6 +569,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                 let mut min_size__ = None;
                 let mut model__ = None;
                 let mut serial__ = None;
+                let mut pick__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::MaxSize => {
@@ -586,6 +596,12 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                             }
                             serial__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Pick => {
+                            if pick__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pick"));
+                            }
+                            pick__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(DiskSelector {
@@ -593,6 +609,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                     min_size: min_size__.unwrap_or_default(),
                     model: model__.unwrap_or_default(),
                     serial: serial__.unwrap_or_default(),
+                    pick: pick__,
                 })
             }
         }
@@ -971,6 +988,9 @@ impl serde::Serialize for HostSettings {
         if !self.trusted_cas.is_empty() {
             len += 1;
         }
+        if self.network.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.HostSettings", len)?;
         if !self.kernel_modules.is_empty() {
             struct_ser.serialize_field("kernelModules", &self.kernel_modules)?;
@@ -996,6 +1016,9 @@ impl serde::Serialize for HostSettings {
         if !self.trusted_cas.is_empty() {
             struct_ser.serialize_field("trustedCAs", &self.trusted_cas)?;
         }
+        if let Some(v) = self.network.as_ref() {
+            struct_ser.serialize_field("network", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -1018,6 +1041,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
             "timeServers",
             "trusted_cas",
             "trustedCAs",
+            "network",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1030,6 +1054,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
             Sysctls,
             TimeServers,
             TrustedCas,
+            Network,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1059,6 +1084,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                             "sysctls" => Ok(GeneratedField::Sysctls),
                             "timeServers" | "time_servers" => Ok(GeneratedField::TimeServers),
                             "trustedCAs" | "trusted_cas" => Ok(GeneratedField::TrustedCas),
+                            "network" => Ok(GeneratedField::Network),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1086,6 +1112,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                 let mut sysctls__ = None;
                 let mut time_servers__ = None;
                 let mut trusted_cas__ = None;
+                let mut network__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::KernelModules => {
@@ -1136,6 +1163,12 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                             }
                             trusted_cas__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Network => {
+                            if network__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("network"));
+                            }
+                            network__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(HostSettings {
@@ -1147,6 +1180,7 @@ impl<'de> serde::Deserialize<'de> for HostSettings {
                     sysctls: sysctls__,
                     time_servers: time_servers__.unwrap_or_default(),
                     trusted_cas: trusted_cas__.unwrap_or_default(),
+                    network: network__,
                 })
             }
         }
@@ -1317,6 +1351,9 @@ impl serde::Serialize for Install {
         if self.software.is_some() {
             len += 1;
         }
+        if self.mirror {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.Install", len)?;
         if let Some(v) = self.disk.as_ref() {
             struct_ser.serialize_field("disk", v)?;
@@ -1329,6 +1366,9 @@ impl serde::Serialize for Install {
         }
         if let Some(v) = self.software.as_ref() {
             struct_ser.serialize_field("software", v)?;
+        }
+        if self.mirror {
+            struct_ser.serialize_field("mirror", &self.mirror)?;
         }
         struct_ser.end()
     }
@@ -1346,6 +1386,7 @@ impl<'de> serde::Deserialize<'de> for Install {
             "replace_runtime_config",
             "replaceRuntimeConfig",
             "software",
+            "mirror",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -1354,6 +1395,7 @@ impl<'de> serde::Deserialize<'de> for Install {
             OsImage,
             ReplaceRuntimeConfig,
             Software,
+            Mirror,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -1379,6 +1421,7 @@ impl<'de> serde::Deserialize<'de> for Install {
                             "osImage" | "os_image" => Ok(GeneratedField::OsImage),
                             "replaceRuntimeConfig" | "replace_runtime_config" => Ok(GeneratedField::ReplaceRuntimeConfig),
                             "software" => Ok(GeneratedField::Software),
+                            "mirror" => Ok(GeneratedField::Mirror),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -1402,6 +1445,7 @@ impl<'de> serde::Deserialize<'de> for Install {
                 let mut os_image__ = None;
                 let mut replace_runtime_config__ = None;
                 let mut software__ = None;
+                let mut mirror__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Disk => {
@@ -1428,6 +1472,12 @@ impl<'de> serde::Deserialize<'de> for Install {
                             }
                             software__ = map_.next_value()?;
                         }
+                        GeneratedField::Mirror => {
+                            if mirror__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mirror"));
+                            }
+                            mirror__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Install {
@@ -1435,6 +1485,7 @@ impl<'de> serde::Deserialize<'de> for Install {
                     os_image: os_image__.unwrap_or_default(),
                     replace_runtime_config: replace_runtime_config__.unwrap_or_default(),
                     software: software__,
+                    mirror: mirror__.unwrap_or_default(),
                 })
             }
         }
@@ -2002,6 +2053,9 @@ impl serde::Serialize for NamedNode {
         if !self.labels.is_empty() {
             len += 1;
         }
+        if self.disk.is_some() {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.cluster.v1.NamedNode", len)?;
         if !self.address.is_empty() {
             struct_ser.serialize_field("address", &self.address)?;
@@ -2021,6 +2075,9 @@ impl serde::Serialize for NamedNode {
         if !self.labels.is_empty() {
             struct_ser.serialize_field("labels", &self.labels)?;
         }
+        if let Some(v) = self.disk.as_ref() {
+            struct_ser.serialize_field("disk", v)?;
+        }
         struct_ser.end()
     }
 }
@@ -2038,6 +2095,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             "providerID",
             "host",
             "labels",
+            "disk",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2048,6 +2106,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
             ProviderId,
             Host,
             Labels,
+            Disk,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2075,6 +2134,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                             "providerID" | "provider_id" => Ok(GeneratedField::ProviderId),
                             "host" => Ok(GeneratedField::Host),
                             "labels" => Ok(GeneratedField::Labels),
+                            "disk" => Ok(GeneratedField::Disk),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2100,6 +2160,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                 let mut provider_id__ = None;
                 let mut host__ = None;
                 let mut labels__ = None;
+                let mut disk__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Address => {
@@ -2140,6 +2201,12 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                                 map_.next_value::<std::collections::BTreeMap<_, _>>()?
                             );
                         }
+                        GeneratedField::Disk => {
+                            if disk__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disk"));
+                            }
+                            disk__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(NamedNode {
@@ -2149,6 +2216,7 @@ impl<'de> serde::Deserialize<'de> for NamedNode {
                     provider_id: provider_id__.unwrap_or_default(),
                     host: host__,
                     labels: labels__.unwrap_or_default(),
+                    disk: disk__,
                 })
             }
         }

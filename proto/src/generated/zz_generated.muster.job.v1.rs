@@ -11,9 +11,14 @@ pub struct DiskSelector {
     /// The model. `*` matches any text.
     #[prost(string, tag = "3")]
     pub model: ::prost::alloc::string::String,
-    /// The serial number. `*` matches any text.
+    /// The serial number, or several separated by commas. `*` matches any text.
     #[prost(string, tag = "4")]
     pub serial: ::prost::alloc::string::String,
+    /// How to choose if too many disks match, and all have the same size. If absent, the installation
+    /// stops.
+    /// One of: first.
+    #[prost(string, optional, tag = "5")]
+    pub pick: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Identifies an encryption key and the resources that it applies to. Does not contain the secret.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -63,15 +68,18 @@ pub struct NamedFile {
 /// The input of the `install-os` job.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OsInstall {
-    /// The pool's disk selector.
+    /// The disk selector of the node or its pool.
     #[prost(message, optional, tag = "1")]
     pub disk: ::core::option::Option<DiskSelector>,
     /// The compressed disk image.
     #[prost(message, optional, tag = "2")]
     pub image: ::core::option::Option<NamedFile>,
-    /// The stable ID of the disk whose data a user has agreed to destroy. Empty if there is none.
-    #[prost(string, tag = "3")]
-    pub wipe: ::prost::alloc::string::String,
+    /// The stable IDs of the disks whose data a user has agreed to destroy.
+    #[prost(string, repeated, tag = "3")]
+    pub wipe: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the image is installed to 2 disks, as a software RAID 1.
+    #[prost(bool, tag = "4")]
+    pub mirror: bool,
 }
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).

@@ -18,6 +18,9 @@ impl serde::Serialize for DiskSelector {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.DiskSelector", len)?;
         if true {
             struct_ser.serialize_field("maxSize", &self.max_size)?;
@@ -30,6 +33,9 @@ impl serde::Serialize for DiskSelector {
         }
         if true {
             struct_ser.serialize_field("serial", &self.serial)?;
+        }
+        if let Some(v) = self.pick.as_ref() {
+            struct_ser.serialize_field("pick", v)?;
         }
         struct_ser.end()
     }
@@ -47,6 +53,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
             "minSize",
             "model",
             "serial",
+            "pick",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -55,6 +62,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
             MinSize,
             Model,
             Serial,
+            Pick,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -80,6 +88,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                             "minSize" | "min_size" => Ok(GeneratedField::MinSize),
                             "model" => Ok(GeneratedField::Model),
                             "serial" => Ok(GeneratedField::Serial),
+                            "pick" => Ok(GeneratedField::Pick),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -103,6 +112,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                 let mut min_size__ = None;
                 let mut model__ = None;
                 let mut serial__ = None;
+                let mut pick__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::MaxSize => {
@@ -129,6 +139,12 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                             }
                             serial__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Pick => {
+                            if pick__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pick"));
+                            }
+                            pick__ = map_.next_value()?;
+                        }
                     }
                 }
                 Ok(DiskSelector {
@@ -136,6 +152,7 @@ impl<'de> serde::Deserialize<'de> for DiskSelector {
                     min_size: min_size__.unwrap_or_default(),
                     model: model__.unwrap_or_default(),
                     serial: serial__.unwrap_or_default(),
+                    pick: pick__,
                 })
             }
         }
@@ -522,6 +539,9 @@ impl serde::Serialize for OsInstall {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.job.v1.OsInstall", len)?;
         if let Some(v) = self.disk.as_ref() {
             struct_ser.serialize_field("disk", v)?;
@@ -531,6 +551,9 @@ impl serde::Serialize for OsInstall {
         }
         if true {
             struct_ser.serialize_field("wipe", &self.wipe)?;
+        }
+        if true {
+            struct_ser.serialize_field("mirror", &self.mirror)?;
         }
         struct_ser.end()
     }
@@ -545,6 +568,7 @@ impl<'de> serde::Deserialize<'de> for OsInstall {
             "disk",
             "image",
             "wipe",
+            "mirror",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -552,6 +576,7 @@ impl<'de> serde::Deserialize<'de> for OsInstall {
             Disk,
             Image,
             Wipe,
+            Mirror,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -576,6 +601,7 @@ impl<'de> serde::Deserialize<'de> for OsInstall {
                             "disk" => Ok(GeneratedField::Disk),
                             "image" => Ok(GeneratedField::Image),
                             "wipe" => Ok(GeneratedField::Wipe),
+                            "mirror" => Ok(GeneratedField::Mirror),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -598,6 +624,7 @@ impl<'de> serde::Deserialize<'de> for OsInstall {
                 let mut disk__ = None;
                 let mut image__ = None;
                 let mut wipe__ = None;
+                let mut mirror__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Disk => {
@@ -618,12 +645,19 @@ impl<'de> serde::Deserialize<'de> for OsInstall {
                             }
                             wipe__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Mirror => {
+                            if mirror__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mirror"));
+                            }
+                            mirror__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(OsInstall {
                     disk: disk__,
                     image: image__,
                     wipe: wipe__.unwrap_or_default(),
+                    mirror: mirror__.unwrap_or_default(),
                 })
             }
         }

@@ -3,6 +3,7 @@
 //! The file may come from another tool. `formats` parses it into records, `columns` maps keys to
 //! their meaning, `values` parses the cells, and `reader` builds the rows.
 
+mod bmc;
 mod columns;
 #[cfg(test)]
 mod format_tests;
@@ -14,7 +15,11 @@ use std::collections::BTreeSet;
 
 use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 
+pub use bmc::bmcs;
 pub use formats::decode;
+
+/// Maximum inventory size in bytes. MAAS prints about 50 KiB per machine.
+pub(crate) const BYTES_MAX: u64 = 64 << 20;
 
 /// Suffixes that identify a role or group name in a third-party inventory as control-plane.
 /// Non-alphanumeric characters in the name are ignored.
@@ -141,6 +146,9 @@ pub fn add_named_nodes(spec: &mut ClusterSpec, inventory: Inventory, rename: boo
             Some(known) => {
                 (known.address, known.provider_id, known.selector) = (node.address, node.provider_id, node.selector);
                 known.labels.extend(node.labels);
+                if !node.disk.serial.is_empty() {
+                    known.disk = node.disk;
+                }
             }
             None => pool.nodes.push(node),
         }
@@ -185,6 +193,14 @@ mod tests {
     }
 
     #[test]
+    fn disk_column_becomes_the_nodes_disk_selector_which_a_later_import_keeps() {
+        let mut spec = named("name,serial,diskSerial\nn1,S1,\"D1,D2\"\nn2,S2,\n").unwrap();
+        add_named_nodes(&mut spec, read("name,serial\nn1,S1\n").unwrap(), false).unwrap();
+        spec.pools[1].install.disk.serial = "of-pool".into();
+        assert_eq!(["n1", "n2"].map(|name| spec.pools[1].disk_of(name).serial.as_str()), ["D1,D2", "of-pool"]);
+    }
+
+    #[test]
     fn spreadsheet_exports_parse_like_plain_csv() {
         let plain = named("name,mac\nn1,52:54:00:ab:00:01\n").unwrap();
         for text in [
@@ -219,6 +235,10 @@ mod tests {
             (
                 "name,mac\nn1,52:54:00:00:00:01\nn2,52-54-00-00-00-01\n",
                 "line 3: n2 has the same hardware identifiers as n1 in line 2",
+            ),
+            (
+                "name,uuid\nn1,00112233-4455-6677-8899-aabbccddeeff\nn2,33221100-5544-7766-8899-aabbccddeeff\n",
+                "n2 has the same hardware identifiers as n1",
             ),
             ("name,serial,Serial\nn1,S1,S2\n", "two columns"),
             ("n1,52:54:00:00:00:01\n", "must name the columns"),

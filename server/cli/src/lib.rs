@@ -52,6 +52,7 @@ mod new_file;
 mod node;
 mod operation;
 mod os_image;
+mod power;
 mod server;
 mod show;
 mod snippet;

@@ -137,12 +137,13 @@ pub(super) async fn run(
             return approve_new::run(&args, session, cluster, console).await;
         }
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
-        NodeCommand::Import(args) => return import::run(&args, session, cluster, console).await,
+        NodeCommand::Import(args) => return Box::pin(import::run(&args, session, cluster, console)).await,
         NodeCommand::WipeDisk(args) => return Box::pin(wipe_disk::run(&args, session, cluster, console)).await,
         NodeCommand::Adopt(args) => return adopt::run(&args, session, cluster, console).await,
         NodeCommand::Maintain(command) => {
             return Box::pin(node::run(command, session, cluster, console)).await.map(|()| Exit::Done);
         }
+        NodeCommand::Machine(command) => return Box::pin(crate::power::run(command, session, cluster, console)).await,
         NodeCommand::Deny(args) => (NodeAction::Deny, args),
         NodeCommand::Retry(args) => return Box::pin(retry::run(&args, session, cluster, console)).await,
         NodeCommand::Remove(args) if args.waiting => return remove_pending_nodes::run(&args, session, console).await,

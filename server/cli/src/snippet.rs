@@ -6,6 +6,7 @@ pub(crate) mod dnsmasq;
 mod system;
 
 use clap::ValueEnum as _;
+use muster_proto::admin::v1::ListClustersRequest;
 use serde::Serialize;
 use zeroize::Zeroizing;
 
@@ -16,6 +17,7 @@ use crate::command::pin::read_file;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
 use crate::muster_token::MusterToken;
+use crate::show;
 
 /// Maximum token file size in bytes.
 const TOKEN_FILE_MAX: u64 = 4096;
@@ -130,7 +132,11 @@ pub(super) async fn run(args: &SnippetArgs, session: &Session, console: &mut Con
         role: args.role.as_deref(),
         dnsmasq: &args.dnsmasq,
     };
-    let text = inputs.text(args.kind)?;
+    let mut text = inputs.text(args.kind)?;
+    if args.dnsmasq.assigns_addresses() {
+        let specs: Vec<_> = session.list(&ListClustersRequest::default()).await?.iter().map(show::spec).collect();
+        text += &dnsmasq::reservations(&specs);
+    }
     let name = args.kind.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
     console.print_result("Snippet", &Snippet { name: &name, text: &text }, &text, &text)?;
     if let Some(who) = token_exposure_warning(args.kind).filter(|_| token.is_some()) {

@@ -54,6 +54,10 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (NODES, Viewer, Own, "ListNodes FollowLogs"),
     (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
     (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk ReadUnitLog"),
+    (POWER, Viewer, Own, "ListBmcs"),
+    (POWER, Admin, Own, "GetPowerState RequestPower"),
+    // A BMC controls a machine, which may be another cluster's.
+    (POWER, Admin, Fleet, "BindBmc UnbindBmc"),
     (TOKENS, Viewer, Own, "ListTokens"),
     (TOKENS, Admin, Own, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
     (TOKENS, Admin, Fleet, "CreateServerToken"),
@@ -83,6 +87,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
 ];
 const CLUSTERS: &str = "muster.admin.v1.ClusterService";
 const NODES: &str = "muster.admin.v1.NodeService";
+const POWER: &str = "muster.admin.v1.PowerService";
 const TOKENS: &str = "muster.admin.v1.TokenService";
 const JOBS: &str = "muster.admin.v1.JobService";
 const OPERATIONS: &str = "muster.admin.v1.OperationService";
@@ -92,7 +97,8 @@ const FLEET: &str = "muster.admin.v1.FleetService";
 const ARTIFACTS: &str = "muster.admin.v1.ArtifactService";
 
 /// The services of the admin API.
-pub const ADMIN_SERVICES: [&str; 9] = [CLUSTERS, NODES, TOKENS, JOBS, OPERATIONS, SERVERS, USERS, FLEET, ARTIFACTS];
+pub const ADMIN_SERVICES: [&str; 10] =
+    [CLUSTERS, NODES, POWER, TOKENS, JOBS, OPERATIONS, SERVERS, USERS, FLEET, ARTIFACTS];
 
 /// The access rule of one RPC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

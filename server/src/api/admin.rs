@@ -29,7 +29,7 @@ use crate::{
         self,
         api::{approval, logs},
     },
-    operations, servers,
+    operations, power, servers,
     users::{self, api::cluster_access},
 };
 use confine::confine;
@@ -241,6 +241,31 @@ muster_proto::impl_service!(
 
         async fn create_server_token(&self, request: Request<CreateServerTokenRequest>) -> RpcResult<Token> {
             servers::api::create_token(&self.server, request).await
+        }
+    }
+);
+
+muster_proto::impl_service!(
+    /// BMCs, and the power of machines.
+    impl PowerService for Admin {
+        async fn bind_bmc(&self, request: Request<BindBmcRequest>) -> RpcResult<Bmc> {
+            power::api::bind(&self.server, request).await
+        }
+
+        async fn unbind_bmc(&self, request: Request<BmcRequest>) -> RpcResult<Bmc> {
+            power::api::unbind(&self.server, request).await
+        }
+
+        async fn list_bmcs(&self, request: Request<ListBmcsRequest>) -> RpcResult<BmcList> {
+            power::api::list(&self.server, confine(&self.server, request)?)
+        }
+
+        async fn get_power_state(&self, request: Request<BmcRequest>) -> RpcResult<Bmc> {
+            power::api::power_state(&self.server, confine(&self.server, request)?).await
+        }
+
+        async fn request_power(&self, request: Request<PowerRequest>) -> RpcResult<OperationList> {
+            power::api::request(&self.server, confine(&self.server, request)?).await
         }
     }
 );

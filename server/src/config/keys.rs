@@ -9,7 +9,7 @@ use toml::de::{DeTable, DeValue};
 use super::ConfigError;
 
 /// Every section with its keys. A test checks that this matches the configuration types.
-pub(super) const KNOWN: [(&str, &[&str]); 9] = [
+pub(super) const KNOWN: [(&str, &[&str]); 10] = [
     (
         "server",
         &[
@@ -32,6 +32,7 @@ pub(super) const KNOWN: [(&str, &[&str]); 9] = [
     ("boot", &["files", "urls", "image", "kernel", "initrd", "args", "profiles"]),
     ("snapshots", &["max_size_mib", "min_free_mib"]),
     ("backups", &["destination", "recipient", "interval", "keep", "s3_credentials_file", "s3_ca_file"]),
+    ("bmc", &["networks"]),
     ("seal", &["kind", "command", "path", "previous"]),
     ("log", &["format", "level", "traces"]),
 ];

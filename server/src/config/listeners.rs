@@ -8,7 +8,8 @@ impl Config {
     pub fn listeners(&self) -> [(&'static str, Option<u16>); 7] {
         // Destructure without `..`, so that adding a section or port without listing it here fails
         // to compile.
-        let Self { server, discovery, dashboard, boot: _, snapshots: _, backups: _, seal: _, log: _, file: _ } = self;
+        let Self { server, discovery, dashboard, boot: _, snapshots: _, backups: _, bmc: _, seal: _, log: _, file: _ } =
+            self;
         let Ports { enrolment, nodes, users, peers, http } = server.ports;
         [
             ("enrolment", Some(enrolment)),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use super::{Backups, Boot, Config, Https, Ports, SealKind, Server};
 
 pub(super) fn print(config: &Config) -> String {
-    let Config { server: _, discovery: _, dashboard: _, boot: _, snapshots, backups: _, seal: _, log, file: _ } =
+    let Config { server: _, discovery: _, dashboard: _, boot: _, snapshots, backups: _, bmc, seal: _, log, file: _ } =
         config;
     format!(
         r#"# Settings of a Muster server. All keys are optional; these are the effective values.
@@ -22,6 +22,10 @@ max_size_mib = {max_size_mib}
 min_free_mib = {min_free_mib}
 
 {backups}
+[bmc]
+# Networks in which this server may connect to BMCs, as CIDRs. Use the same value on every voter.
+networks = {networks}
+
 {seal}
 [log]
 # text | json, to standard error
@@ -38,6 +42,7 @@ traces = {traces}
         max_size_mib = snapshots.max_size_mib,
         min_free_mib = snapshots.min_free_mib,
         backups = backups(&config.backups),
+        networks = list(&bmc.networks),
         seal = seal(config),
         format = quoted(&log.format.to_string()),
         level = quoted(&log.level),

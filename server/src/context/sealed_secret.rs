@@ -31,6 +31,8 @@ pub enum Secret<'a> {
     SnapshotKey(&'a ClusterId, &'a str),
     /// The key of the content hashes of a cluster's managed files.
     FileHashKey(&'a ClusterId),
+    /// The credentials for the BMC of a node name.
+    Bmc(&'a ClusterId, &'a muster_state::NodeName),
 }
 
 impl<'a> From<&'a SecretName> for Secret<'a> {
@@ -44,6 +46,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::Addon(cluster, name) => Self::Addon(cluster, name),
             SecretName::ManagedFiles(cluster, _) | SecretName::SnapshotFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
+            SecretName::Bmc(cluster, name) => Self::Bmc(cluster, name),
             SecretName::FileHashKey(cluster) => Self::FileHashKey(cluster),
         }
     }
@@ -60,6 +63,7 @@ impl Secret<'_> {
             Self::Addon(cluster, name) => (cluster.as_str(), "add-on", name),
             Self::ManagedFiles(cluster) => (cluster.as_str(), "managed-files", "files"),
             Self::SnapshotKey(cluster, id) => (cluster.as_str(), "snapshot-key", id),
+            Self::Bmc(cluster, name) => (cluster.as_str(), "bmc", name.as_str()),
             Self::FileHashKey(cluster) => (cluster.as_str(), "file-hash-key", "file-hash-key"),
         };
         SecretContext { cluster, kind, object, revision }

@@ -96,6 +96,7 @@ pub(super) fn plan_cluster(view: PlanInput<'_>, cluster: &Cluster) -> Vec<Planne
     planned.extend(locks::plan(view, cluster));
     planned.extend(maintenance::controller::plan(view, cluster));
     planned.extend(crate::restore::controller::plan(view, cluster));
+    planned.extend(view.state.plan_power(cluster, view.now_ms).into_iter().map(PlannedAction::propose));
     planned
 }
 

@@ -152,6 +152,7 @@ impl Link<'_> {
                 Box::pin(nodes::relabel(client.clone(), &server.store, id, &mut self.relabel)),
                 Box::pin(only_if(approves, Box::pin(csr::watch(client.clone(), &server.store, id, &requests_listed)))),
                 Box::pin(super::node_deletion::reconcile(&client, &server.store, id)),
+                Box::pin(crate::power::kubernetes::reconcile(&client, &server.store, id, &shared.nodes)),
                 Box::pin(tokens::reconcile(client.clone(), server, id)),
                 Box::pin(certificates::reconcile(client.clone(), server, id)),
                 Box::pin(token_drift::reconcile(client.clone(), server, id)),

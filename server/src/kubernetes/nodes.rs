@@ -42,6 +42,9 @@ const RELABEL_IDLE_INTERVAL: Duration = Duration::from_secs(30);
 /// The label that kubeadm puts on control planes. Kubelets are not allowed to set it.
 const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
+/// The key and the value of the taint of a fenced Node. The value distinguishes it from a user's.
+pub(crate) const FENCE_TAINT: (&str, &str) = ("node.kubernetes.io/out-of-service", "muster");
+
 type ApiNodes = BTreeMap<NodeName, Option<ApiNode>>;
 
 /// The reason that containerd and CRI-O report while they have no network configuration. The
@@ -55,6 +58,7 @@ pub(super) type Nodes = BTreeMap<String, CachedNode>;
 pub(super) struct CachedNode {
     pub(crate) status: ApiNode,
     pub(crate) is_control_plane: bool,
+    has_fence_taint: bool,
     pub(crate) cordon: Option<cordon::Owner>,
     pub(crate) pressures: BTreeSet<Pressure>,
 }
@@ -95,6 +99,17 @@ impl NodeCache {
     pub(crate) fn without_network_plugin(&self) -> BTreeSet<String> {
         let nodes = self.nodes.iter().filter(|(_, node)| node.status.message.contains(NO_NETWORK_PLUGIN));
         nodes.map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Returns the Nodes whose taint differs from `fenced`, and the fenced ones that still appear to be Ready.
+    pub(crate) fn to_fence(&self, fenced: &BTreeSet<NodeName>) -> Vec<NodeName> {
+        let nodes = self.current().into_iter().flatten().filter(|(_, it)| it.has_fence_taint || !fenced.is_empty());
+        let nodes = nodes.filter_map(|(name, node)| Some((NodeName::parse(name).ok()?, node)));
+        let is_due = |(name, node): &(NodeName, &CachedNode)| match fenced.contains(name) {
+            true => !node.has_fence_taint || node.status.ready,
+            false => node.has_fence_taint,
+        };
+        nodes.filter(is_due).map(|(name, _)| name).collect()
     }
 
     /// Returns the Nodes that are not Ready or are cordoned, unless the watch is down.
@@ -203,7 +218,9 @@ impl<'a> NodeWatch<'a> {
 pub(super) fn cached(node: &Node) -> (String, CachedNode) {
     let conditions = node.status.iter().flat_map(|status| status.conditions.iter().flatten());
     let pressures = conditions.filter(|it| it.status == "True").filter_map(|it| it.type_.parse().ok());
+    let mut taints = node.spec.iter().flat_map(|spec| spec.taints.iter().flatten());
     let cached = CachedNode {
+        has_fence_taint: taints.any(|it| (it.key.as_str(), it.value.as_deref().unwrap_or_default()) == FENCE_TAINT),
         pressures: pressures.collect(),
         status: read(node),
         is_control_plane: node.labels().contains_key(CONTROL_PLANE),

@@ -107,7 +107,8 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
         device_key: device_key(state, node),
         rejoins_automatically: node.is_returning(),
         user_reasons: user_reasons(state, node),
-        wipe_disk: node.install.wipe.clone().unwrap_or_default(),
+        wipe_disks: node.install.wipe.iter().cloned().collect(),
+        fenced: state.is_node_fenced(node),
         os_installed: node.install.os_boot_id.is_some(),
         ..Wire::default()
     };

@@ -12,6 +12,7 @@ use muster_state::{
     ClusterId, State,
     maintenance::patch::PatchStage,
     operation::Kind,
+    power::{Task, record::Step as PowerStep},
     record::{Cluster, Node, Operation, Outcome},
 };
 
@@ -74,6 +75,7 @@ impl<'a> Renderer<'a> {
             Kind::Patch => self.patch(wire, cluster, operation),
             Kind::CertificateRenewal => self.renewal(wire, cluster, operation),
             Kind::Restore => self.restore(wire, cluster),
+            _ if !operation.machines.is_empty() => self.machines(wire, cluster, operation),
             // Other kinds describe their nodes in the state crate.
             _ => self.statuses(wire, operation),
         }
@@ -158,6 +160,14 @@ impl<'a> Renderer<'a> {
             wire.next = format!("fix the problem, then: `muster cluster restore {}`", cluster.spec.name);
         }
         wire.waits.extend(Some(status.message).filter(|message| !message.is_empty()));
+    }
+
+    fn machines(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+        let mut tasks: Vec<_> =
+            operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work }).collect();
+        tasks.sort_by_key(|task| task.step() == Some(PowerStep::AwaitSlot));
+        let status = |task: Task<'_>| Some(format!("{}: {}", task.name, self.state.power_status(task, self.now_ms)?));
+        wire.waits = tasks.into_iter().take(LISTED_WAITS_MAX).filter_map(status).collect();
     }
 
     fn statuses(&self, wire: &mut Wire, operation: &Operation) {

@@ -47,7 +47,9 @@ async fn run(
         let mut confirmed = command.clone();
         confirmed.powered_off.extend(unreachable.iter().cloned());
         let after = confirmed.preview(state)?;
-        let unreachable = unreachable.iter().map(ToString::to_string).collect();
+        let cluster = state.cluster(&id)?;
+        let unreachable =
+            unreachable.iter().filter(|it| !state.is_fenced(cluster, it)).map(ToString::to_string).collect();
         Ok(super::wire::plan(&after, after.cluster(&id)?, &snapshot, unreachable))
     });
     let plan = plan.map_err(ProposeError::Refused)?;
@@ -62,6 +64,8 @@ fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, 
     let cluster = resolve::cluster(state, "cluster", &body.cluster)?;
     let powered_off = body.powered_off.iter().map(|name| parse_node_name("powered_off", name));
     let running = cluster.restore.as_ref().filter(|restore| restore.is_running());
+    let fenced = state.unreachable_control_planes(cluster).into_iter().filter(|name| state.is_fenced(cluster, name));
+    let powered_off = powered_off.chain(fenced.map(Ok));
     let command = RestoreCluster {
         cluster: cluster.id.clone(),
         snapshot: running.filter(|_| body.snapshot == 0).map_or(body.snapshot, |running| running.target.snapshot),

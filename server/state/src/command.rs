@@ -268,6 +268,9 @@ commands! {
     AcceptEtcdData: Spares -> (),
     PinSnapshot: Spares -> (),
     RecordProbe: Changes -> (),
+    SetBmc: Adds -> (),
+    RequestPower: Spares -> (),
+    AdvancePower: Spares -> (),
 }
 
 pub use crate::addons::commands::{RecordAddon, SetAddons};
@@ -366,6 +369,8 @@ pub use crate::nodes::commands::RetryNode;
 pub use crate::nodes::commands::UnlockNode;
 pub use crate::nodes::commands::record_hello::RecordHello;
 pub use crate::operation::commands::{CancelOperation, RetryOperation};
+pub use crate::power::commands::{AdvancePower, PowerEvent};
+pub use crate::power::request::{PowerAction, RequestPower, SetBmc};
 pub use crate::removal::RemovalStep;
 pub use crate::removal::commands::{RecordNodeDeletion, RemovalPlan, StartRemoval};
 pub use crate::restore::commands::{AdvanceRestore, RestoreCluster, RestoreMachine};

@@ -79,7 +79,8 @@ impl<'a> Expected<'a> {
         if self.settings.has_own_host_settings(place.name.as_str()) {
             return self.cluster.has_host_settings(node, self.settings);
         }
-        self.cluster.target_pool(node).and_then(|pool| self.hosts.get(pool.name.as_str())) == Some(&report.host_digest)
+        let of_pool = self.cluster.target_pool(node).and_then(|pool| self.hosts.get(pool.name.as_str()));
+        of_pool.is_some_and(|it| self.settings.digest_with_address(it, place.name.as_str()) == report.host_digest)
     }
 
     fn get(&self, node: &Node) -> Option<&NodeConfiguration> {
@@ -190,7 +191,17 @@ impl Cluster {
     pub(crate) fn has_host_settings(&self, node: &Node, settings: &Settings) -> bool {
         let Some((place, report)) = node.placement().zip(node.preflight.as_ref()) else { return false };
         let pool = self.destination_of(node).map_or(&place.pool, |pool| &pool.name);
+        if self.awaits_os_install(node) {
+            return report.host_digest == settings.for_host(pool, place.name.as_str(), &[]).before_os_install().1;
+        }
         report.host_digest == settings.host_digest(pool, place.name.as_str())
+    }
+
+    /// Checks whether `node` runs from memory only until it has installed its pool's OS image. Of its host
+    /// settings, such a machine gets only the network.
+    pub fn awaits_os_install(&self, node: &Node) -> bool {
+        let has_image = || self.pool_of(node).is_some_and(|pool| !pool.install.os_image.is_empty());
+        node.facts.runs_from_memory && !node.simulated && node.steps.is_empty() && has_image()
     }
 
     /// Returns the configuration of `node` at `generation`, or `None` if the node has no pool.

@@ -89,6 +89,8 @@ pub enum Override {
     Forced,
     /// The work may bring back a control plane that is down.
     Repair,
+    /// The machine shows no sign of life, so cutting its power disrupts nothing more.
+    Down,
     /// The machine is joining the cluster.
     Join,
     /// The machine is being installed, and serves no cluster yet.
@@ -140,17 +142,19 @@ impl Rule {
 
     /// Returns the overrides that bypass the rule.
     pub const fn overrides(self) -> &'static [Override] {
-        use Override::{Expired, Expiring, Forced, Install, Join, Now, Repair, Requested, Restore, Started};
+        use Override::{Down, Expired, Expiring, Forced, Install, Join, Now, Repair, Requested, Restore, Started};
         match self {
-            Self::Restore => &[Install, Restore],
-            Self::DataChanged => &[Expired, Install, Restore],
+            Self::Restore => &[Down, Install, Restore],
+            Self::DataChanged => &[Expired, Down, Install, Restore],
             Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
-            Self::Concurrency | Self::Budget => &[Now, Started, Restore],
-            Self::Domain => &[Now, Started, Repair, Restore],
-            Self::Exclusion | Self::EtcdMember => &[Restore],
-            Self::Quorum => &[Expired, Forced, Repair, Restore],
-            Self::Drains => &[Expired, Repair, Restore],
+            Self::Concurrency => &[Now, Started, Down, Restore],
+            Self::Budget => &[Now, Started, Restore],
+            Self::Domain => &[Now, Started, Repair, Down, Restore],
+            Self::Exclusion => &[Down, Restore],
+            Self::EtcdMember => &[Restore],
+            Self::Quorum => &[Expired, Forced, Repair, Down, Restore],
+            Self::Drains => &[Expired, Repair, Down, Restore],
         }
     }
 }

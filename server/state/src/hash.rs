@@ -70,7 +70,7 @@ fn computed_fields(node: &Node) -> impl Serialize {
         preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, simulated,
         last_seen_ms, attempt, steps, jobs, job_kinds, labelling, drift, maintenance, failure, failures,
         bootstrap_token, observation, attached, departure, probed_ms, other_than, api, requests, revision, install,
-        serves_logs,
+        serves_logs, former_labellings,
     } = node;
     let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, device_key } = identity;
     let next = next.as_ref().map(|next| (&next.key, &next.device_key));
@@ -81,7 +81,7 @@ fn computed_fields(node: &Node) -> impl Serialize {
         (findings, preflight_revision, preflight_judged, preflight_passed),
         (boot_id, instances, agent_version, simulated, last_seen_ms, attached, departure, probed_ms, other_than),
         (attempt, steps, jobs, job_kinds, failure, failures, bootstrap_token),
-        (labelling, drift, maintenance, observation, api, requests, install, serves_logs),
+        (labelling, former_labellings, drift, maintenance, observation, api, requests, install, serves_logs),
     )
 }
 

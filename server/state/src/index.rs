@@ -126,7 +126,7 @@ impl HardwareId {
     pub(crate) fn of(facts: &Facts) -> impl Iterator<Item = Self> {
         let lower = str::to_ascii_lowercase;
         let has_serial = !facts.serial.is_empty() && !facts.product.is_empty();
-        let uuid = (!facts.uuid.is_empty()).then(|| Self::Uuid(lower(&facts.uuid)));
+        let uuid = (!facts.uuid.is_empty()).then(|| Self::Uuid(muster_cluster::facts::uuid_key(&facts.uuid)));
         let serial = has_serial.then(|| Self::Serial(lower(&facts.serial), lower(&facts.product)));
         let macs = facts.macs.iter().filter(|mac| !mac.is_empty());
         uuid.into_iter().chain(serial).chain(macs.map(move |mac| Self::Mac(lower(mac))))
@@ -164,11 +164,15 @@ pub(crate) fn other_hardware(before: &Facts, now: &Facts) -> Option<Message> {
     }
     let is_other_board = crate::enrolment::duplicate_hardware::are_two_machines(before, now);
     let marks = |facts: &Facts| HardwareId::of(facts).collect::<BTreeSet<_>>();
-    let (before, now) = (marks(before), marks(now));
-    // A MAC address alone is not enough: it may be generated at each boot.
-    let is_of_machine = |mark: &&HardwareId| !matches!(mark, HardwareId::Mac(_));
-    let (was, is) = (before.iter().find(is_of_machine)?, now.iter().find(is_of_machine)?);
-    (is_other_board || before.is_disjoint(&now)).then(|| msg::hardware_changed(&is, &was))
+    let strongest = |facts: &Facts| match HardwareId::of(facts).next()? {
+        // The key may have the other byte order.
+        HardwareId::Uuid(_) => Some(HardwareId::Uuid(facts.uuid.to_ascii_lowercase())),
+        serial @ HardwareId::Serial(..) => Some(serial),
+        // A MAC address alone is not enough: it may be generated at each boot.
+        HardwareId::Mac(_) => None,
+    };
+    let (was, is) = (strongest(before)?, strongest(now)?);
+    (is_other_board || marks(before).is_disjoint(&marks(now))).then(|| msg::hardware_changed(&is, &was))
 }
 
 /// Returns the network under which an address is counted for the approval queue's limit.

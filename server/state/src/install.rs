@@ -13,11 +13,13 @@ pub(crate) mod operation;
 pub mod record;
 mod software;
 
+use std::collections::BTreeSet;
+
 use muster_cluster::{
     JobArgument,
     artifact::{ArtifactKind, DISK_IMAGE},
     claim,
-    facts::{CLUSTER_MEMBER, MEMBER_MISMATCH},
+    facts::{CLUSTER_MEMBER, MEMBER_MISMATCH, is_same_uuid},
     install::{Install, OsInstall},
     maintenance::upgrade::Target,
 };
@@ -102,13 +104,13 @@ impl Node {
 
     /// Ends the consent to wipe a disk, and withdraws the job that may hold a copy of it.
     pub(crate) fn end_wipe_consent(&mut self) {
-        self.install.wipe = None;
+        self.install.wipe.clear();
         self.jobs.retain(|job| !(job.kind == JobKind::InstallOs && job.is_open()));
     }
 
     /// Drops the node's install jobs and its consent, because the machine turns out to be a member.
     pub(crate) fn abandon_install(&mut self) {
-        self.install.wipe = None;
+        self.install.wipe.clear();
         self.jobs.retain(|job| !(job.kind.is_install() && job.is_open()));
     }
 }
@@ -123,7 +125,9 @@ impl State {
             node.jobs.retain(|job| !is_unconfirmed(job));
             node.install.os_boot_id = Some(node.boot_id.clone());
         }
-        node.install.wipe = None;
+        node.install.wipe.clear();
+        let root_disks = node.facts.disks.iter().filter(|disk| disk.has_root && !disk.id.is_empty());
+        node.install.disks = root_disks.map(|disk| disk.id.clone()).collect();
         // With its device key, an accidental network boot would replace the keys on the disk.
         if node.install.os_boot_id.is_some() && node.identity.device_key.is_some() {
             let _changed = self.change_node(id, |node| node.identity.device_key = None);
@@ -190,7 +194,10 @@ impl State {
             let finding = report.finding("Leftovers").filter(|_| report.kubeadm_version.is_empty())?;
             return Some(Need::Blocked(msg::quote(&msg::install_blocked_by_leftovers(), &finding.message)));
         }
-        let need = self.os_need(node, install).or(of_host).or_else(|| self.software_need(cluster, node, install))?;
+        // The disk gets only a network with which the machine has reached the servers.
+        let is_network_due = of_host.is_some() && node.install.os_boot_id.is_none();
+        let of_os = self.os_need(cluster, node, install).filter(|_| !is_network_due);
+        let need = of_os.or(of_host).or_else(|| self.software_need(cluster, node, install))?;
         Some(match need {
             Need::Job(kind, _) if !node.job_kinds.contains(kind) => Need::Blocked(msg::agent_lacks_job_kind(&kind)),
             Need::Job(..) | Need::Reboot | Need::Blocked(_) => need,
@@ -226,7 +233,7 @@ impl State {
         cluster.filter(|it| it.is_restoring()).and_then(|it| it.restore.as_ref()).is_some_and(|it| it.node == node.id)
     }
 
-    fn os_need(&self, node: &Node, install: &Install) -> Option<Need> {
+    fn os_need(&self, cluster: &Cluster, node: &Node, install: &Install) -> Option<Need> {
         if install.os_image.is_empty() || !node.facts.runs_from_memory || node.simulated {
             return None;
         }
@@ -241,7 +248,7 @@ impl State {
             if !self.is_restore_target(node) {
                 return Some(Need::Blocked(why));
             }
-            wipe = None;
+            wipe.clear();
         }
         let (name, architecture) = (&install.os_image, &node.facts.architecture);
         let files =
@@ -249,7 +256,9 @@ impl State {
         let Some(image) = files.into_iter().find(|file| file.name == DISK_IMAGE) else {
             return Some(Need::Blocked(msg::os_image_missing(name, &claim::word(architecture))));
         };
-        let argument = OsInstall { image, disk: install.disk.clone(), wipe: wipe.unwrap_or_default() };
+        let place = node.placement()?;
+        let disk = cluster.spec.pool(&place.pool)?.disk_of(place.name.as_str()).clone();
+        let argument = OsInstall { image, disk, mirror: install.mirror, wipe: Vec::from_iter(wipe) };
         Some(Need::Job(JobKind::InstallOs, JobArgument::OsInstall(Box::new(argument))))
     }
 
@@ -272,7 +281,8 @@ impl State {
         if job.state == JobState::Failed {
             install.error = job.evidence.message.clone();
         } else if job.kind == JobKind::InstallOs {
-            (install.os_boot_id, install.wipe) = (Some(node.boot_id.clone()), None);
+            install.os_boot_id = Some(node.boot_id.clone());
+            install.wipe.clear();
         } else if job.kind == JobKind::InstallSoftware {
             install.software = Some(digest(&(job.argument(), &node.boot_id)));
         }
@@ -298,33 +308,38 @@ impl State {
         true
     }
 
-    /// Ends the consents in the pools whose OS image or disk selector the spec `new` changes.
+    /// Ends the consents of the nodes whose OS image or selection of disks the spec `new` changes.
     pub(crate) fn end_outdated_wipe_consents(&mut self, id: &ClusterId, new: &ClusterSpec) {
         let Some(cluster) = self.clusters.get(id) else { return };
-        let is_changed = |name: &String| {
-            let [old, new] = [&cluster.spec, new]
-                .map(|spec| spec.pool(name).map(|pool| (&pool.install.os_image, &pool.install.disk)));
+        let is_changed = |node: &&Node| {
+            let [old, new] = [&cluster.spec, new].map(|spec| {
+                let place = node.placement()?;
+                let pool = spec.pool(&place.pool)?;
+                Some((&pool.install.os_image, pool.install.mirror, pool.disk_of(place.name.as_str())))
+            });
             old != new
         };
-        let pools: Vec<String> = cluster.spec.pools.iter().map(|pool| pool.name.clone()).filter(is_changed).collect();
+        let installing =
+            self.nodes_of(id).filter(|node| !node.install.wipe.is_empty() || node.open_install_job().is_some());
+        let outdated: BTreeSet<NodeId> = installing.filter(is_changed).map(|node| node.id.clone()).collect();
         self.update_nodes_of(id, |node| {
-            if node.placement().is_some_and(|place| pools.contains(&place.pool)) {
+            if outdated.contains(&node.id) {
                 node.end_wipe_consent();
             }
         });
     }
 
     /// Passes the consent of the record `former` to the node `id` that replaces it, if both describe
-    /// the same disk of the same machine. A machine that runs from memory loses its keys in a power cut.
+    /// the same disks of the same machine. A machine that runs from memory loses its keys in a power cut.
     pub(crate) fn inherit_wipe_consent(&mut self, id: &NodeId, former: &Node) {
-        let (Some(node), Some(disk)) = (self.nodes.get_mut(id), &former.install.wipe) else { return };
+        let Some(node) = self.nodes.get_mut(id) else { return };
         let places = node.placement().zip(former.placement());
         if places.is_some_and(|(new, old)| new.cluster == old.cluster && new.pool == old.pool)
             && former.locked.is_none()
             && are_alike(&node.facts, &former.facts)
-            && node.facts.disks.iter().any(|own| own.id == *disk)
         {
-            node.install.wipe = Some(disk.clone());
+            let is_present = |disk: &&String| node.facts.disks.iter().any(|own| own.id == **disk);
+            node.install.wipe.extend(former.install.wipe.iter().filter(is_present).cloned());
         }
     }
 
@@ -337,8 +352,6 @@ impl State {
     /// Checks whether a machine that boots from the network should boot from its disk instead, because
     /// Muster has installed it or its pool expects an installed system. `mac` has colons. `uuid` may be empty.
     pub fn boots_from_disk(&self, mac: &str, uuid: &str) -> bool {
-        // Boot loaders and kernels may disagree about the byte order of the first 3 groups.
-        let tail = |uuid: &str| uuid.splitn(4, '-').nth(3).map(str::to_ascii_lowercase);
         let mac = crate::index::HardwareId::Mac(mac.to_ascii_lowercase());
         self.index.approved_with(&mac).filter_map(|id| self.nodes.get(id)).any(|node| {
             // A machine that was removed and approved again has no record of its installation.
@@ -346,7 +359,7 @@ impl State {
             let has_os_image =
                 cluster.and_then(|it| it.pool_of(node)).is_some_and(|it| !it.install.os_image.is_empty());
             let is_installed = node.install.os_boot_id.is_some() || (has_os_image && !node.facts.runs_from_memory);
-            is_installed && tail(uuid).zip(tail(&node.facts.uuid)).is_none_or(|(a, b)| a == b)
+            is_installed && (uuid.is_empty() || node.facts.uuid.is_empty() || is_same_uuid(uuid, &node.facts.uuid))
         })
     }
 }

@@ -102,12 +102,33 @@ impl State {
 
     /// Records that the labels and taints of these Nodes were updated.
     pub(crate) fn record_relabelled(&mut self, cluster: &ClusterId, relabel: &Relabel) {
+        let snapshots = self.clusters.get(cluster).map_or(&[][..], |it| it.snapshots.kept.as_slice());
         for name in &relabel.nodes {
             let node = self.index.by_name(cluster, name).and_then(|id| self.nodes.get_mut(id));
             if let Some(node) = node.filter(|node| node.labelling == relabel.from) {
-                node.labelling = relabel.to.clone();
+                let former = std::mem::replace(&mut node.labelling, relabel.to.clone());
+                node.former_labellings.push((self.now_ms, former));
+                let mut since_ms = 0;
+                node.former_labellings.retain(|(until_ms, _)| {
+                    let span = std::mem::replace(&mut since_ms, *until_ms)..*until_ms;
+                    snapshots.iter().any(|snapshot| span.contains(&snapshot.taken_ms))
+                });
                 self.changes.push(Change::Node(node.id.clone()));
             }
+        }
+    }
+
+    /// Records that a restore has returned the workers' Nodes to their labels and taints of `taken_ms`, so
+    /// that the leader repeats the later changes. Control planes register new Nodes.
+    pub(crate) fn revert_labellings(&mut self, cluster: &ClusterId, taken_ms: u64) {
+        let reverted = |node: &Node| {
+            let (_, former) = node.former_labellings.iter().find(|(until_ms, _)| *until_ms > taken_ms)?;
+            let nodes = vec![node.placement()?.name.clone()];
+            Some(Relabel { nodes, from: node.labelling.clone(), to: former.clone() })
+        };
+        let workers = self.nodes_of(cluster).filter(|node| node.has_joined() && !node.is_control_plane());
+        for relabel in workers.filter_map(reverted).collect::<Vec<Relabel>>() {
+            self.record_relabelled(cluster, &relabel);
         }
     }
 }

@@ -62,6 +62,7 @@ pub mod message;
 pub mod nodes;
 pub mod operation;
 pub mod phase;
+pub mod power;
 mod reason;
 pub mod record;
 pub mod refusal;

@@ -95,6 +95,7 @@ pub(crate) mod msg {
         maintenance::messages::*,
         nodes::messages::*,
         operation::messages::*,
+        power::messages::*,
         removal::messages::*,
         restore::messages::*,
         servers::messages::*,
@@ -126,6 +127,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         maintenance::messages::render,
         nodes::messages::render,
         crate::operation::messages::render,
+        crate::power::messages::render,
         crate::removal::messages::render,
         crate::restore::messages::render,
         servers::messages::render,
@@ -262,7 +264,7 @@ macro_rules! data {
 data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
 data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, Role);
 data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
-data!("{}": crate::operation::Kind);
+data!("{}": crate::operation::Kind, crate::power::record::PowerState);
 data!("{:?}": LinkCondition, UserRole);
 
 #[cfg(test)]

@@ -50,6 +50,16 @@ pub enum Kind {
     KubeletRestart,
     /// The installation of OS updates, or of a replaced bundle's runtime.
     Patch,
+    /// The switching of machines' power through their BMCs.
+    Power,
+    /// The power-off of nodes, and the release of their Pods.
+    Fence,
+    /// The return of fenced nodes.
+    Unfence,
+    /// The network boot, approval and join of machines that are off.
+    Provision,
+    /// The removal of nodes, and the provisioning of their machines.
+    Reinstall,
 }
 
 impl Kind {
@@ -66,6 +76,9 @@ impl Kind {
             Self::Install => &install::operation::Install,
             Self::KubeletRestart => &kubelet_restart::WORK,
             Self::Patch => &maintenance::patch::PatchWork,
+            Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => {
+                &crate::power::operation::MachineSteps
+            }
         }
     }
 }
@@ -100,6 +113,11 @@ pub(crate) trait Work {
 
     /// Checks whether a new node with the name of a target continues that target's work.
     fn follows_name(&self) -> bool {
+        false
+    }
+
+    /// Checks whether the targets are node names, which need no node. The feature then records their outcomes.
+    fn targets_names(&self) -> bool {
         false
     }
 

@@ -111,6 +111,12 @@ pub enum Reason {
     MaintenanceFailed,
     /// A machine's maintenance finished, or a requested drain completed.
     MaintenanceEnded,
+    /// A BMC was bound or unbound.
+    BmcChanged,
+    /// A node's machine is known to be off, and Kubernetes may start its Pods elsewhere.
+    NodeFenced,
+    /// A node is no longer fenced.
+    FenceEnded,
     /// The first control-plane node is up.
     ClusterInitialised,
     /// A cluster was deleted.

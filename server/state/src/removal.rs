@@ -121,7 +121,8 @@ impl State {
         let check_policy = |disruption| {
             self.blocker(node, disruption, &[Override::Started], now_ms).map_or(Ok(()), |it| Err(it.to_message()))
         };
-        if removal.powered_off && node.attached.is_some() && node.locked.is_none() {
+        // A fenced machine's last stream ends only later. A new one ends the fence.
+        if removal.powered_off && node.attached.is_some() && node.locked.is_none() && !self.is_node_fenced(node) {
             return Ok(Leaving::Due(RemovalStep::Restart));
         }
         match removal.stage {
@@ -131,6 +132,7 @@ impl State {
             RemovalStage::Etcd | RemovalStage::Reset => {
                 if removal.powered_off {
                     self.check_powered_off(cluster, node)?;
+                    node.placement().and_then(|it| self.why_not_off(cluster, &it.name, now_ms)).map_or(Ok(()), Err)?;
                 }
                 let is_listed = removal.stage == RemovalStage::Etcd;
                 if is_listed && let Some(member) = self.own_member(cluster, node)? {

@@ -120,7 +120,11 @@ impl State {
                 let node = self.nodes.get(id).filter(|_| target.is_some() && restore.stopping.contains(id));
                 node.is_some_and(|it| cannot_stop(it).is_none() && !restore.job(it, *kind).is_some_and(Job::is_open))
             }
-            (Stop, Enter(Start, _)) => target.is_some() && restore.stopping.is_empty(),
+            (Stop, Enter(Start, _)) => {
+                target.is_some()
+                    && restore.stopping.is_empty()
+                    && self.doubtful_fence(cluster, restore, self.now_ms).is_none()
+            }
             (Start, Instruct) => target.is_some_and(|it| it.steps.is_empty() && cannot_start(it).is_none()),
             (Start, Enter(Rejoin, _)) => target.is_some_and(Node::has_joined),
             (Prepare, Enter(Aborted, _)) | (Rejoin, Enter(Done, _)) => true,
@@ -142,7 +146,7 @@ impl State {
             (RestoreStage::Prepare, None) => enter(RestoreStage::Aborted, msg::restore_target_removed()),
             (RestoreStage::Stop | RestoreStage::Start, None) => RestoreProgress::Blocked(msg::restore_target_removed()),
             (RestoreStage::Prepare, Some(target)) => self.prepare_progress(cluster, restore, target),
-            (RestoreStage::Stop, Some(_)) => self.stop_progress(restore, now_ms),
+            (RestoreStage::Stop, Some(_)) => self.stop_progress(cluster, restore, now_ms),
             (RestoreStage::Start, Some(target)) => start_progress(target),
             (RestoreStage::Rejoin, _) => self.rejoin_progress(cluster, restore, now_ms),
         })
@@ -192,7 +196,12 @@ impl State {
         RestoreProgress::Blocked(msg::restore_cannot_stop(&name, &msg::removed_by_user()))
     }
 
-    fn stop_progress(&self, restore: &Restore, now_ms: u64) -> RestoreProgress {
+    /// Returns why a fenced control plane is not known to be off now, if there is one.
+    fn doubtful_fence(&self, cluster: &Cluster, restore: &Restore, now_ms: u64) -> Option<Message> {
+        restore.powered_off_names.iter().find_map(|name| self.why_not_off(cluster, name, now_ms))
+    }
+
+    fn stop_progress(&self, cluster: &Cluster, restore: &Restore, now_ms: u64) -> RestoreProgress {
         let mut progress = None;
         for id in &restore.stopping {
             let Some(node) = self.nodes.get(id) else {
@@ -210,7 +219,8 @@ impl State {
             progress = progress.or(failed);
         }
         if restore.stopping.is_empty() {
-            return enter(RestoreStage::Start, Message::default());
+            let doubt = self.doubtful_fence(cluster, restore, now_ms);
+            return doubt.map_or_else(|| enter(RestoreStage::Start, Message::default()), RestoreProgress::Blocked);
         }
         let names = Message::list(restore.stopping.iter().filter_map(|id| self.nodes.get(id)).map(Node::label));
         progress.unwrap_or_else(|| RestoreProgress::Waiting(msg::restore_stopping(&names)))

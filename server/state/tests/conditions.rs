@@ -217,6 +217,17 @@ fn node_ready_condition_mirrors_the_kubernetes_node_while_the_api_server_is_reac
 }
 
 #[test]
+fn disk_degraded_condition_follows_the_agents_finding() {
+    let mut world = formed();
+    let finding = muster_cluster::facts::Finding::warning("DiskDegraded", "md127 lacks a disk", "replace it");
+    attach(&mut world, "04node", |hello| hello.preflight.findings = vec![finding]);
+    assert_eq!(node_condition(&world, "04node", NodeCondition::DiskDegraded), "True/DiskMissing");
+    attach(&mut world, "04node", |_| {});
+    let all = world.state.node_conditions(world.node(&"04node".into()), 0);
+    assert!(all.iter().all(|(kind, _)| *kind != NodeCondition::DiskDegraded));
+}
+
+#[test]
 fn static_pod_status_is_unknown_while_the_agent_is_disconnected() {
     let mut world = formed();
     let both = |world: &World| {

@@ -292,6 +292,18 @@ fn machine_with_a_duplicate_uuid_needs_approval_even_with_a_valid_token() {
 }
 
 #[test]
+fn uuid_in_the_other_byte_order_is_a_duplicate() {
+    let mut world = World::new();
+    let uuids = ["00112233-4455-6677-8899-aabbccddeeff", "33221100-5544-7766-8899-aabbccddeeff"];
+    let admitted = [(1, uuids[0]), (2, uuids[1])].map(|(machine, uuid)| {
+        let mut command = enrol(machine, Some(world.token(&format!("t{machine}"), "workers", None, 1)));
+        command.facts.uuid = uuid.into();
+        world.done(command).admitted
+    });
+    assert_eq!(admitted, [true, false]);
+}
+
+#[test]
 fn reenrolling_with_the_same_key_returns_the_same_certificate_until_it_expires() {
     let mut world = World::new();
     let token = world.token("t", "workers", None, 1);

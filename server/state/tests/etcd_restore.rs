@@ -7,9 +7,10 @@ use muster_state::{
     NodeId, PauseReason, Refusal,
     command::{
         AdvanceRestore, ControlMaintenance, EtcdObserved, JobOutcome, MaintenanceAction, ObserveEtcd, RecordApiAccess,
-        RecordDisconnection, RecordDrain, RecordHello, RemoveNode, Report, RestoreCluster, RestoreMachine,
+        RecordDisconnection, RecordDrain, RecordHello, RecordLabels, RemoveNode, Report, RestoreCluster,
+        RestoreMachine,
     },
-    record::{Attachment, JobKind, LinkCondition, Restore, RestoreStage, StreamEnd},
+    record::{Attachment, JobKind, LinkCondition, Relabel, Restore, RestoreStage, StreamEnd},
     restore::{RestoreAction, RestoreProgress},
 };
 
@@ -218,6 +219,25 @@ fn restore_ends_the_pause_for_changed_data_only_when_it_replaces_that_data() {
     world.done(probe(&world, ("uid", "e2", 1 << 50)));
     assert_eq!((record(&world).stage, cluster(&world).safety_pause()), (RestoreStage::Rejoin, None));
     assert_eq!(cluster(&world).etcd_data.identity.etcd_cluster_id, "e2");
+}
+
+#[test]
+fn restore_returns_a_worker_to_the_labels_and_taints_of_the_snapshot() {
+    let mut world = with_snapshot();
+    let (before, name) = (world.node(&id(4)).labelling.clone(), world.node(&id(4)).placement().unwrap().name.clone());
+    for taint in ["gpu:NoSchedule", "batch:NoExecute"] {
+        let (from, mut to) = (world.node(&id(4)).labelling.clone(), before.clone());
+        to.taints.push(taint.into());
+        world.now_ms += 1_000;
+        world.done(RecordLabels { cluster: c1(), relabel: Relabel { nodes: vec![name.clone()], from, to } });
+    }
+    assert_eq!(world.node(&id(4)).former_labellings.len(), 1, "no snapshot has the first taint");
+    world.done(restore(&[]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    (1..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    world.report(&id(1), driver::done(None));
+    advance(&mut world);
+    assert_eq!((record(&world).stage, &world.node(&id(4)).labelling), (RestoreStage::Rejoin, &before));
 }
 
 #[test]
@@ -451,7 +471,7 @@ fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_
     let facts = |runs_from_memory| Facts { architecture: "x86_64".into(), runs_from_memory, ..world::facts(1) };
     let target = world.done(Enrol { facts: facts(true), ..world::enrol(7, None) }).node;
     world.done(on(&world, 7, restore(&["cp1", "cp2", "cp3"])));
-    let wipe = WipeDisk { node: target.clone(), disk: Some("naa.1".into()), facts_revision: 1 };
+    let wipe = WipeDisk { node: target.clone(), disks: ["naa.1".into()].into(), facts_revision: 1 };
     assert!(matches!(world.apply(wipe), Err(Refusal::Etcd(_))), "a disk with data may be the newest copy");
 
     for (runs_from_memory, kind) in [(true, JobKind::InstallOs), (false, JobKind::InstallSoftware)] {

@@ -1,6 +1,7 @@
 //! Tests of the jobs that precede a join, the consent to wipe a disk, and the etcd guard.
 
 mod etcd_guard;
+mod network;
 mod wipe_consent;
 
 use muster_cluster::{
@@ -113,7 +114,7 @@ impl World {
     }
 
     fn wipe(&self, node: &NodeId, disk: &str) -> WipeDisk {
-        WipeDisk { node: node.clone(), disk: Some(disk.into()), facts_revision: self.node(node).facts_revision }
+        WipeDisk { node: node.clone(), disks: [disk.into()].into(), facts_revision: self.node(node).facts_revision }
     }
 }
 
@@ -140,7 +141,7 @@ fn machine_gets_its_os_then_reboots_then_gets_its_software() {
     world.assert_install_fails(&node, "muster os-image upload debian");
     world.done(add(os_image("debian")));
     let OsInstall { image, wipe, .. } = world.os_install(&node);
-    assert_eq!((image.name.as_str(), wipe.as_str()), (DISK_IMAGE, ""));
+    assert_eq!((image.name.as_str(), wipe.len()), (DISK_IMAGE, 0));
     world.end_install(&node, done(None));
     assert_eq!(world.install_job(&node), None, "the machine still runs from memory");
     assert!(world.node(&node).message.to_string().contains("reboot"));

@@ -137,8 +137,10 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         UnlockNode { node: node() }.into(),
         AdoptNode { node: node() }.into(),
         muster_state::command::ReadUnitLog { node: node(), unit: muster_cluster::unit_log::Unit::Kubelet }.into(),
-        WipeDisk { node: node(), disk: None, facts_revision: 1 }.into(),
+        WipeDisk { node: node(), disks: [].into(), facts_revision: 1 }.into(),
         inspect(node()).into(),
+        muster_state::command::RequestPower::new("c1".into(), [].into(), muster_state::command::PowerAction::Off)
+            .into(),
         CancelJob { job: JobId::numbered(world.state.last_job), by_administrator: true }.into(),
         CancelOperation { operation: 1 }.into(),
         RetryOperation { operation: 1, by_administrator: true }.into(),

@@ -23,6 +23,8 @@ const SIMULTANEOUS_WINDOW_S: i64 = 60;
 /// Seconds after which a disconnected machine is more likely decommissioned than broken.
 const GONE_S: i64 = 7 * 86_400;
 
+const FENCED: &str = "it is fenced: it is powered off, and Kubernetes may run its Pods elsewhere";
+
 /// A machine whose agent is disconnected, with the cause and the duration in seconds.
 #[derive(Clone, Copy)]
 struct Disconnected<'a> {
@@ -98,7 +100,9 @@ fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect_command: &str) 
         return format!("{inspect_command}; do not remove it: it is the only control plane of its cluster");
     }
     let remove = format!("if it is gone for good: {}", control_planes::removal_of(known, one.node));
-    if one.seconds >= GONE_S {
+    if one.node.fenced {
+        format!("once it is repaired: `muster node unfence {}`; {remove}", super::machines::argument(known, one.node))
+    } else if one.seconds >= GONE_S {
         format!("{remove}; otherwise {inspect_command}")
     } else {
         format!("{inspect_command}; {remove}")
@@ -108,6 +112,7 @@ fn advice(known: &FleetView<'_>, one: &Disconnected<'_>, inspect_command: &str) 
 fn machine_problem(known: &FleetView<'_>, one: &Disconnected<'_>) -> Problem {
     let (name, (kind, reason, inspect_command)) = (label(one.node), describe_disconnect(one.how));
     let what = format!("{name} is disconnected{}", duration_suffix(one.seconds));
+    let reason = if one.node.fenced { FENCED } else { reason };
     Problem {
         nodes: vec![one.node.id.clone()],
         ..Problem::new(kind, name, &what, reason, &advice(known, one, inspect_command))
@@ -149,6 +154,12 @@ fn pool_problem(
 pub fn reason(node: &Node) -> Option<&'static str> {
     let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.reconnect_deadline.is_some());
     node.disconnected.as_ref().map(|disconnected| {
-        if reboots { "Muster requested a reboot" } else { describe_disconnect(disconnected.how()).1 }
+        if node.fenced {
+            FENCED
+        } else if reboots {
+            "Muster requested a reboot"
+        } else {
+            describe_disconnect(disconnected.how()).1
+        }
     })
 }

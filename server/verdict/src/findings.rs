@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use muster_cluster::claim;
-use muster_cluster::facts::{CLUSTER_MEMBER, Finding, KUBELET_CERTIFICATE, KUBELET_DOWN, WAS_RESET};
+use muster_cluster::facts::{CLUSTER_MEMBER, DISK_DEGRADED, Finding, KUBELET_CERTIFICATE, KUBELET_DOWN, WAS_RESET};
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use muster_cluster::requirements::NOT_CHECKED;
 use muster_proto::admin::v1::{FixStep, Node, node_maintenance::Step};
@@ -14,7 +14,7 @@ use super::{FleetView, Kind, Problem, Severity, maintenance, show, truncated_lis
 
 /// The checks whose failure breaks a joined node now, each with a description and its effect. Others
 /// are notices.
-const BREAKING: [(&[&str], &str, &str); 12] = [
+const BREAKING: [(&[&str], &str, &str); 13] = [
     (&["CniBinaries", "CniDirectory"], "the container runtime does not find the CNI binaries", NO_NETWORK),
     (&["CniLeftovers"], "an older CNI configuration hides the current one", NO_NETWORK),
     (&["CniConfiguration"], "the CNI configuration is invalid", NO_NETWORK),
@@ -23,6 +23,7 @@ const BREAKING: [(&[&str], &str, &str); 12] = [
     (&["AddressChanged"], "the IP address has changed", "other machines cannot reach this node's components"),
     (&["ContainerRuntimeMissing", "ContainerRuntimeWithoutCri"], "the container runtime does not answer", NO_PODS),
     (&["CgroupDriver"], "the kubelet and the container runtime use different cgroup drivers", NO_PODS),
+    (&[DISK_DEGRADED], "a RAID array lacks a disk", "another disk failure may stop the machine and lose its data"),
     (&["ReadOnly"], "a file system is read-only", NO_PODS),
     (
         &["KubeletTooNew"],

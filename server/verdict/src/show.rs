@@ -1,6 +1,7 @@
 //! Reads and formats API messages, for both the rules and the CLI. No result is escaped.
 
-use muster_cluster::{condition::ClusterCondition, facts::CLUSTER_MEMBER};
+use muster_cluster::condition::{ClusterCondition, NodeCondition};
+use muster_cluster::facts::CLUSTER_MEMBER;
 use muster_proto::admin::v1::{Cluster, Condition, Node, Rollout, condition::Status, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
@@ -23,10 +24,11 @@ pub fn condition_summary(condition: &Condition) -> String {
     format!("{} is {} ({})", condition.r#type, condition.status().as_str_name(), condition.reason)
 }
 
-/// Checks whether the condition was observed to be unhealthy: `True` for `Drifted`, and `False` for
-/// all other types.
+/// Checks whether the condition was observed to be unhealthy: `True` for `Drifted` and `DiskDegraded`,
+/// and `False` for all other types.
 pub fn is_failing(condition: &Condition) -> bool {
-    let is_inverted = condition.r#type == <&str>::from(ClusterCondition::Drifted);
+    let inverted: [&str; 2] = [ClusterCondition::Drifted.into(), NodeCondition::DiskDegraded.into()];
+    let is_inverted = inverted.contains(&condition.r#type.as_str());
     condition.status() == if is_inverted { Status::True } else { Status::False }
 }
 

@@ -150,7 +150,7 @@ impl Server {
             boot_files.as_ref().map(|files| format!("[boot]\nfiles = \"{}\"\n", files.display())).unwrap_or_default();
         let text = format!(
             "[server]\ndata_dir = \"{data_dir}\"\nlisten = \"{listen}\"\npromote_after = \"500ms\"\n{urls}\
-             {boot}[log]\nlevel = \"{log}\"\ntraces = \"{traces}\"\n"
+             {boot}[bmc]\nnetworks = [\"127.0.0.0/8\"]\n[log]\nlevel = \"{log}\"\ntraces = \"{traces}\"\n"
         );
         Ok(fs::write(self.home.join("server.toml"), text)?)
     }

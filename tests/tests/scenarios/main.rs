@@ -44,6 +44,7 @@ mod operations;
 mod packages;
 mod pauses;
 mod pipeline;
+mod power;
 mod quorum_loss;
 mod rebuild;
 mod refusals;

@@ -7,14 +7,19 @@ use std::io;
 use muster_cluster::configuration::difference::{Difference, REDACTED};
 use muster_cluster::host::HostConfiguration;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use zeroize::Zeroizing;
 
 use crate::host::commands::output;
-use crate::host::content::{file_sha256, read_text};
+use crate::host::content::{file_sha256, read_text, sha256};
 use crate::host::{Host, change_hash};
 
 /// The record's path. It outlives `kubeadm reset`, because the next join needs the settings.
 pub(crate) const RECORD: &str = "/var/lib/muster-host/applied.json";
+/// The directory of the confirmed network. Unlike with `/etc`, files in `/run` take precedence.
+pub(crate) const NETWORK_DIR: &str = "/usr/local/lib/systemd/network";
+/// The start of its files' names. systemd-networkd uses the first that matches, and netplan's start with 10.
+pub(crate) const NETWORK_PREFIX: &str = "05-muster-";
 /// The files that change when a package is installed or removed.
 const PACKAGE_DATABASES: [&str; 3] =
     ["/var/lib/dpkg/status", "/var/lib/rpm/rpmdb.sqlite", "/usr/lib/sysimage/rpm/Packages.db"];
@@ -22,6 +27,7 @@ const PACKAGE_DATABASES: [&str; 3] =
 /// A group of files that one program reads.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Subsystem {
+    Network,
     Proxy,
     TrustStore,
     Kernel,
@@ -46,6 +52,35 @@ pub(crate) struct HostRecord {
     pub(crate) stale: BTreeSet<Subsystem>,
     /// Whether the container runtime has an outdated proxy or trust store.
     pub(crate) needs_runtime_restart: bool,
+    /// The network that was last confirmed.
+    pub(crate) network: Network,
+    /// The key of the job whose new network was not confirmed, and its error.
+    pub(crate) network_failure: Option<(String, String)>,
+}
+
+/// The content of files of systemd-networkd, by name.
+pub(crate) type NetworkFiles = BTreeMap<String, String>;
+
+/// A value of `host.network`, and its files on this machine.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Network {
+    pub(crate) settings: Value,
+    pub(crate) files: NetworkFiles,
+}
+
+/// Reads the files in `directory` whose names start with `prefix`.
+pub(crate) fn network_files(host: &dyn Host, directory: &str, prefix: &str) -> NetworkFiles {
+    let names = host.files(directory).unwrap_or_default().into_iter().filter(|name| name.starts_with(prefix));
+    names.map(|name| (name.clone(), read_text(host, &format!("{directory}/{name}")).to_string())).collect()
+}
+
+/// Makes `files` the agent's only ones in `directory`.
+pub(crate) fn write_network_files(host: &dyn Host, directory: &str, files: &NetworkFiles) -> io::Result<()> {
+    for (name, text) in files {
+        host.write_atomic(&format!("{directory}/{name}"), 0o644, text.as_bytes())?;
+    }
+    let mut unwanted = network_files(host, directory, NETWORK_PREFIX).into_keys().filter(|it| !files.contains_key(it));
+    unwanted.try_for_each(|name| host.remove(&format!("{directory}/{name}")))
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -102,6 +137,21 @@ impl HostRecord {
             return host.remove(RECORD);
         }
         host.write_atomic(RECORD, 0o600, &Zeroizing::new(serde_json::to_vec(self)?))
+    }
+
+    /// Writes the files of the confirmed network, and the record. After a power cut in between, the
+    /// subsystem is stale.
+    pub(crate) fn store_network(&mut self, host: &dyn Host) -> io::Result<()> {
+        self.stale.insert(Subsystem::Network);
+        self.save(host)?;
+        write_network_files(host, NETWORK_DIR, &self.network.files)?;
+        self.files.retain(|_, own| own.subsystem != Subsystem::Network);
+        for (name, text) in &self.network.files {
+            let own = OwnFile { subsystem: Subsystem::Network, sha256: sha256(text.as_bytes()), replaced: None };
+            self.files.insert(format!("{NETWORK_DIR}/{name}"), own);
+        }
+        self.stale.remove(&Subsystem::Network);
+        self.save(host)
     }
 
     /// Returns the digest to report.

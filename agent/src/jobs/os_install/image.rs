@@ -18,7 +18,7 @@ use crate::report::{JobResult, Progress};
 
 /// The unit of transfer, in bytes. The first one holds the image's partition table, and is not
 /// copied.
-const CHUNK: usize = 1 << 20;
+pub(super) const CHUNK: usize = 1 << 20;
 /// The GPT type of the EFI system partition.
 const ESP_TYPE: &str = "C12A7328-F81F-11D2-BA4B-00A0C93EC93B";
 /// The interval of progress reports, in percent. Each report is a Raft write.
@@ -171,16 +171,24 @@ impl Image {
     }
 
     /// Returns a sparse file of `disk_size` bytes with the image's partition table, under a new
-    /// disk GUID and `new_ids`.
+    /// disk GUID and `new_ids`. The root partition ends at the byte `root_end`.
     pub(super) async fn partition_table(
         &self,
         installer: &Installer<'_>,
         disk_size: u64,
+        root_end: u64,
         new_ids: &NewIds,
     ) -> Result<File, JobResult> {
         let path = installer.scratch("table");
         let table = sparse_file(&path, disk_size).map_err(cannot(format!("write {path}")))?;
-        let lines: Vec<String> = self.partitions.iter().map(|partition| new_ids.apply(&partition.line)).collect();
+        let line = |partition: &Partition| {
+            let end = if partition.bytes == self.root { root_end } else { partition.bytes.end };
+            let size = format!("size={}", (end - partition.bytes.start) / SECTOR as u64);
+            let fields =
+                partition.line.splitn(3, ',').map(|it| if it.trim().starts_with("size=") { &*size } else { it });
+            new_ids.apply(&Vec::from_iter(fields).join(","))
+        };
+        let lines: Vec<String> = self.partitions.iter().map(line).collect();
         let script = format!("label: gpt\n{}\n", lines.join("\n"));
         let arguments = ["--quiet", "--no-reread", "--no-tell-kernel", &path];
         succeeded("sfdisk", installer.call("sfdisk", &arguments, &script).await?).map(|_| table)

@@ -1,5 +1,6 @@
 //! Prepares the written system for this machine: unique identifiers, the agent and its identity.
 
+use std::ops::Range;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::Duration;
@@ -8,15 +9,16 @@ use std::{fs, io};
 use muster_common::files;
 use tokio::time::{Instant, sleep};
 
-use super::ids::NewIds;
+use super::ids::{NewIds, random};
 use super::image::Image;
 use super::recovery::{BINDING_FILE, Stage};
 use super::target::Target;
-use super::{Installer, OnStep, cannot, record, succeeded};
+use super::{Installation, Installer, OnStep, cannot, record, succeeded};
 use crate::facts::{self, Facts};
 use crate::host::service::system::System;
 use crate::host::{Exit, Host, Machine, service, volume};
 use crate::jobs::JobReporter;
+use crate::jobs::configuration::host::HostRecord;
 use crate::report::JobResult;
 use crate::settings::FileSettings;
 
@@ -34,19 +36,17 @@ const BOOT_ENTRIES: &str = "::/loader/entries";
 const FILES_WITH_IDS: [&str; 2] = ["/etc/fstab", "/etc/kernel/cmdline"];
 
 impl Installer<'_> {
-    /// Turns the image on `target` into this machine's system. The disk has no partition table yet,
+    /// Turns the image on the first disk into this machine's system. The disk has no partition table yet,
     /// so the root partition is reached through a loop device.
     pub(super) async fn set_up_system(
         &self,
-        target: &Target,
-        image: &Image,
+        installation: &Installation,
         reporter: &JobReporter,
         on_step: OnStep<'_>,
     ) -> Result<NewIds, JobResult> {
+        let (target, image) = (&installation.targets[0], &installation.image);
         on_step("checking the file system")?;
-        let [offset, size] = [image.root.start, image.root.end - image.root.start].map(|bytes| bytes.to_string());
-        let attach = ["--find", "--show", "--offset", &offset, "--sizelimit", &size, &target.path];
-        let device = self.tool("losetup", &attach).await?.concat();
+        let device = self.attach(target, &image.root).await?;
         let checked = self.call("e2fsck", &["-f", "-p", &device], "").await?;
         // Exit code 1 means that e2fsck has corrected something, such as a time in the future.
         if checked.exit != Exit::Code(Some(1)) {
@@ -59,6 +59,7 @@ impl Installer<'_> {
         let root = self.scratch("root");
         files::make_directory(Path::new(&root), 0o700).map_err(cannot(format!("create {root}")))?;
         self.tool("mount", &["-t", "ext4", "-o", "nosuid,nodev", &device, &root]).await?;
+        installation.check_mirror_support(Path::new(&root))?;
         on_step("copying the agent and its identity")?;
         self.populate(Path::new(&root), &new_ids).map_err(cannot("set up the installed system"))?;
         self.release(target).await?;
@@ -72,13 +73,9 @@ impl Installer<'_> {
     async fn replace_ids(&self, target: &Target, image: &Image, device: &str) -> Result<NewIds, JobResult> {
         let old_root =
             self.tool("blkid", &["--probe", "--match-tag", "UUID", "--output", "value", device]).await?.concat();
-        let random = || fs::read_to_string("/proc/sys/kernel/random/uuid").map(|uuid| uuid.trim().to_owned());
-        let new_root = random().map_err(cannot("generate a UUID"))?;
-        let mut new_ids = NewIds::default();
+        let (new_root, mut new_ids) =
+            (random()?, NewIds::replacing(image.partitions.iter().map(|partition| &partition.uuid))?);
         new_ids.0.extend((!old_root.is_empty()).then(|| (old_root, new_root.clone())));
-        for partition in &image.partitions {
-            new_ids.0.push((partition.uuid.to_lowercase(), random().map_err(cannot("generate a UUID"))?));
-        }
         let (esp, dir) = (format!("{}@@{}", target.path, image.esp_at), self.scratch("entries"));
         let action = "edit the boot loader's entries";
         self.host.remove_all(&dir).and_then(|()| self.host.make_private_dir(&dir)).map_err(cannot(action))?;
@@ -112,6 +109,11 @@ impl Installer<'_> {
         let image = System { root, program: &self.program, volume: &volume };
         service::install(&image, None, &[]).map_err(io::Error::other)?;
         self.copy_units(&system)?;
+        // Before its installation, a machine has no host settings other than its confirmed network.
+        let mut host_settings = HostRecord::load(&Machine::new(self.root.clone(), "", String::new()));
+        if !host_settings.network.files.is_empty() {
+            host_settings.store_network(&system)?;
+        }
         // The TPM identifies only machines without a disk.
         let settings = FileSettings { tpm: None, ..self.settings()? };
         let settings = toml::to_string(&settings).map_err(io::Error::other)?;
@@ -156,8 +158,15 @@ impl Installer<'_> {
         Ok(())
     }
 
-    /// Unmounts the installed system and detaches its loop device, also those of an earlier agent
-    /// process. The disk must hold this machine's unfinished installation.
+    /// Returns the path of a new loop device for these `bytes` of `target`.
+    pub(super) async fn attach(&self, target: &Target, bytes: &Range<u64>) -> Result<String, JobResult> {
+        let [offset, size] = [bytes.start, bytes.end - bytes.start].map(|bytes| bytes.to_string());
+        let arguments = ["--find", "--show", "--offset", &offset, "--sizelimit", &size, &target.path];
+        self.tool("losetup", &arguments).await.map(|lines| lines.concat())
+    }
+
+    /// Unmounts the installed system, stops its array and detaches its loop device, also those of an
+    /// earlier agent process. The disk must hold this machine's unfinished installation.
     pub(super) async fn release(&self, target: &Target) -> Result<(), JobResult> {
         let root = self.scratch("root");
         // A child process holds the agent's open files until it calls exec, which keeps the mount busy. The
@@ -172,6 +181,7 @@ impl Installer<'_> {
             sleep(RELEASE_INTERVAL).await;
         }
         for device in self.loop_devices(target).await? {
+            self.stop_array(&device).await?;
             self.tool("losetup", &["--detach", &device]).await?;
         }
         while Instant::now() < deadline && !self.loop_devices(target).await?.is_empty() {

@@ -30,15 +30,28 @@ pub(super) struct Target {
 }
 
 /// What a disk holds.
+#[derive(PartialEq, Eq)]
 pub(super) enum Contents {
     Empty,
-    /// This machine's own installation, which is not bootable.
-    Unfinished,
+    /// This machine's own installation, which is not bootable. Has the job's digest if only the first
+    /// sector is missing.
+    Unfinished(Option<Digest>),
     /// This machine's own installation by the job with this digest. It is bootable, but has not
     /// booted.
     Finished(Digest),
     /// Anything else, with a description.
     Data(String),
+}
+
+impl Contents {
+    /// Describes the data that needs a user's consent to be overwritten, if there is any.
+    pub(super) fn data(&self) -> Option<&str> {
+        match self {
+            Self::Empty | Self::Unfinished(_) => None,
+            Self::Finished(_) => Some("a finished installation that has not booted; check the firmware's boot order"),
+            Self::Data(what) => Some(what),
+        }
+    }
 }
 
 impl Target {
@@ -68,14 +81,16 @@ impl Target {
         let action = format!("read disk {}", self.disk);
         let binding = installer.binding().map_err(cannot("read the agent's settings"))?;
         let mark = Record { disk: &self.claim, binding }.read_mark().map_err(cannot(&action))?;
-        let has_first_sector = has_first_sector(&self.claim).map_err(cannot(&action))?;
+        let has_first_sector = self.is_bootable()?;
         // Without an option that erases, wipefs only lists signatures.
         let mut signatures = installer.tool("wipefs", &["--noheadings", "--output", "TYPE", &self.path]).await?;
         signatures.dedup();
         Ok(match mark {
             Some(Mark { written_by: Some(job) }) if has_first_sector => Contents::Finished(job),
             // The mark can survive a later format of the disk.
-            Some(_) if !has_first_sector && signatures.iter().all(|it| it.trim() == "gpt") => Contents::Unfinished,
+            Some(Mark { written_by }) if !has_first_sector && signatures.iter().all(|it| it.trim() == "gpt") => {
+                Contents::Unfinished(written_by)
+            }
             _ if !signatures.is_empty() => Contents::Data(format!("signatures: {}", signatures.join(", "))),
             _ if self.has_zero_edges().map_err(cannot(&action))? => Contents::Empty,
             _ => Contents::Data("no known signature, but its start or end is not zero".to_owned()),
@@ -90,8 +105,17 @@ impl Target {
         Ok(is_zero(&self.claim, 0, self.edge())? && is_zero(&self.claim, self.disk.size - self.edge(), self.edge())?)
     }
 
-    pub(super) fn open_for_writing(&self) -> io::Result<File> {
-        OpenOptions::new().read(true).write(true).open(&self.path)
+    pub(super) fn is_bootable(&self) -> Result<bool, JobResult> {
+        has_first_sector(&self.claim).map_err(cannot(format!("read disk {}", self.disk)))
+    }
+
+    pub(super) fn open_for_writing(&self) -> Result<File, JobResult> {
+        OpenOptions::new().read(true).write(true).open(&self.path).map_err(cannot(format!("open disk {}", self.disk)))
+    }
+
+    /// Calls `write` with the disk, and names the disk in its error.
+    pub(super) fn write(&self, write: impl FnOnce(&File) -> io::Result<()>) -> Result<(), JobResult> {
+        write(&self.open_for_writing()?).map_err(cannot(format!("write to disk {}", self.disk)))
     }
 
     /// Zeroes both ends of the disk, except for the record. The first sector goes first, so that no
@@ -110,11 +134,6 @@ impl Target {
     pub(super) fn write_table(&self, disk: &File, table: &File) -> io::Result<()> {
         copy(table, disk, self.disk.size - TABLE_BYTES as u64, TABLE_BYTES)?;
         copy(table, disk, SECTOR as u64, TABLE_BYTES)
-    }
-
-    /// Copies the protective MBR from `table`.
-    pub(super) fn make_bootable(disk: &File, table: &File) -> io::Result<()> {
-        copy(table, disk, 0, SECTOR)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs the job with the real tools on loop devices. Only sysfs is made up, because loop devices
-//! are never candidates.
+//! are never candidates. mdadm is a script, because many kernels for CI lack MD;
+//! tests/lab/real-rack.sh runs the real one.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
@@ -27,11 +28,26 @@ const ROOT_UUID: &str = "11111111-2222-4333-8444-555555555555";
 const ESP_PARTUUID: &str = "aaaaaaaa-2222-4333-8444-555555555555";
 /// The number of steps that write to the disk.
 const STEPS: usize = 9;
+/// The same for a mirror, which adds the copy, the array and another first sector.
+const MIRROR_STEPS: usize = STEPS + 3;
+/// The serial numbers that select a mirror.
+const BOTH: &str = "A,B";
+
+/// Records the offset and size of each member of an array, and holds the members until it is stopped.
+const MDADM: &str = r#"#!/bin/sh -e
+cd "$(dirname "$0")/.."
+[ "$*" != '--stop /dev/md127' ] || exec rm -r sys/block/loop*
+for member; do
+  case $member in /dev/loop*) ;; *) continue ;; esac
+  mkdir -p "sys/block/${member#/dev/}/holders/md127"
+  losetup --noheadings --raw --output OFFSET,SIZELIMIT "$member"
+done >members
+"#;
 
 /// Builds an image of 9 MiB, whose boot loader entry has the kernel arguments in `$1`.
 const BUILD_IMAGE: &str = r#"
-mkdir -p tree/etc tree/usr/lib/systemd
-touch tree/usr/lib/systemd/systemd
+mkdir -p tree/etc tree/usr/lib/systemd tree/usr/local/sbin
+touch tree/usr/lib/systemd/systemd tree/usr/local/sbin/boot-mirror
 printf 'UUID=%s / ext4\nPARTUUID=%s /boot/efi vfat\n' $2 $3 >tree/etc/fstab
 echo "options $1" >debian-6.12.conf
 truncate -s 9M raw
@@ -61,10 +77,12 @@ impl Rig {
     fn with_kernel_arguments(arguments: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let root_ca = rcgen::generate_simple_self_signed(["root".to_owned()]).unwrap().cert.der().to_vec();
-        let (host, state_dir) = (Machine::new("/".into(), "", String::new()), dir.path().join("state"));
+        write(&dir.path().join("bin/mdadm"), MDADM);
+        let host = Machine::new("/".into(), dir.path().join("bin").to_str().unwrap(), String::new());
+        let state_dir = dir.path().join("state");
         let mut rig = Self { dir, host, state_dir, root_ca, loops: Vec::new() };
         rig.sh(&format!("set -- '{arguments}' {ROOT_UUID} {ESP_PARTUUID}\n{BUILD_IMAGE}"));
-        rig.sh("mkdir -p dev sys/firmware/efi && echo binary >agent");
+        rig.sh("mkdir -p dev sys/firmware/efi && echo binary >agent && chmod +x bin/mdadm");
         let sectors = (DISK_BYTES / 512).to_string();
         for (name, serial) in [("sda", "A"), ("sdb", "B")] {
             let device = rig.sh(&format!("truncate -s {DISK_BYTES} {name} && losetup --find --show {name}"));
@@ -137,7 +155,8 @@ impl Rig {
         let input = OsInstall {
             image: NamedFile { sha256: hex::encode(Sha256::digest(content)), ..NamedFile::default() },
             disk: DiskSelector { serial: serial.to_owned(), ..DiskSelector::default() },
-            wipe: wipe.to_owned(),
+            mirror: serial == BOTH,
+            wipe: wipe.split(' ').map(str::to_owned).collect(),
         };
         mk_job(step, input, &self.state_dir)
     }
@@ -154,8 +173,12 @@ impl Rig {
         let (installation, _) = Box::pin(installer.prepare(&job, &reporter)).await.unwrap();
         let on_step =
             |_: &str| if begun.fetch_add(1, Ordering::Relaxed) == steps { Err(JobResult::Stopped) } else { Ok(()) };
-        let result = Box::pin(installer.write(&installation, &job, &reporter, &on_step)).await;
-        assert_eq!(result, if steps < STEPS { Err(JobResult::Stopped) } else { Ok(()) }, "after {steps} steps");
+        let mut result = Box::pin(installer.write(&installation, &job, &reporter, &on_step)).await;
+        if result.is_ok() {
+            result = Box::pin(installer.make_bootable(&installation, &on_step)).await;
+        }
+        let all = if serial == BOTH { MIRROR_STEPS } else { STEPS };
+        assert_eq!(result, if steps < all { Err(JobResult::Stopped) } else { Ok(()) }, "after {steps} steps");
     }
 
     fn content(&self, disk: &str) -> Vec<u8> {
@@ -184,6 +207,20 @@ impl Rig {
             "e2fsck -fn 'dev/{disk}?offset={ROOT_AT}' && mkdir -p mnt && mount -o loop,offset={ROOT_AT} dev/{disk} mnt"
         ));
         assert!(*record::pack(&self.path("mnt/var/lib/muster-agent")).unwrap() == keys);
+    }
+
+    /// Checks that both disks hold the same system in partitions of their own, which fill them.
+    fn assert_mirrored(&self, keys: &[u8]) {
+        let (start, size) = (ROOT_AT, DISK_BYTES - ROOT_AT - (1 << 20));
+        self.sh(&format!("cmp -i 1M -n {} dev/sda dev/sdb && ! ls -d sys/block/loop*", 7 << 20));
+        assert_eq!(self.sh("cat members"), format!("{start} {size}\n{start} {size}"));
+        for disk in ["sda", "sdb"] {
+            assert_eq!(self.sh(&format!("partx -gbo SIZE -n 2 - dev/{disk}")), size.to_string());
+            self.assert_installed(disk, keys);
+            self.unmount_all();
+        }
+        let ids = self.sh("for disk in dev/*; do sfdisk --disk-id $disk; partx -go UUID - $disk; done | sort -u");
+        assert_eq!(ids.lines().count(), 6, "{ids}");
     }
 
     /// Asserts that the job fails with `expected` in its message, and changes no disk.
@@ -357,6 +394,41 @@ async fn power_cut_after_each_step_is_recovered_with_the_same_identity() {
         rig.install("job-1", "A", "").await.unwrap();
         rig.assert_installed("sda", &rig.keys());
         assert!(rig.content("sdb") == other_disk);
+    }
+}
+
+#[tokio::test]
+#[ignore = "e2e: needs root and loop devices"]
+async fn mirror_needs_consent_for_each_disk_with_data_and_an_image_that_supports_it() {
+    let rig = Rig::new();
+    rig.assert_refused(BOTH, "A", "`muster node wipe-disk w1 B`").await;
+    rig.overwrite("sda", 0, &[1]);
+    for consent in ["", "A", "B"] {
+        rig.assert_refused(BOTH, consent, "`muster node wipe-disk w1 A B`").await;
+    }
+    rig.install("job-1", BOTH, "A B").await.unwrap();
+    rig.assert_mirrored(&rig.keys());
+
+    rig.sh(&format!("rm -r tree/usr/local && mkfs.ext4 -q -F -E offset={ROOT_AT},nodiscard -d tree raw 6M"));
+    rig.sh("zstd -qf raw && cp raw.zst state/os-install/disk.raw.zst");
+    assert!(rig.install("job-2", BOTH, "A B").await.unwrap_err().contains("cannot boot from a mirror"));
+    assert!(!rig.is_bootable("sda") && !rig.is_bootable("sdb"));
+}
+
+#[tokio::test]
+#[ignore = "e2e: needs root and loop devices"]
+async fn power_cut_after_each_step_of_a_mirror_is_recovered_without_consent() {
+    for steps in 1..=MIRROR_STEPS {
+        let rig = Rig::new();
+        rig.overwrite("sdb", 0, &vec![0; 16 << 20]);
+        let keys = rig.keys();
+        rig.interrupt_after(steps, BOTH, "").await;
+        let bootable = ["sda", "sdb"].map(|disk| rig.is_bootable(disk));
+        assert_eq!(bootable, [steps >= MIRROR_STEPS - 1, steps == MIRROR_STEPS], "after {steps} steps");
+        rig.cut_power().await;
+        assert!(rig.keys() == if steps < 2 { Vec::new() } else { keys }, "after {steps} steps");
+        rig.install("job-1", BOTH, "").await.unwrap();
+        rig.assert_mirrored(&rig.keys());
     }
 }
 

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use muster_cluster::Role;
-use muster_cluster::facts::KUBELET_CERTIFICATE;
+use muster_cluster::facts::{DISK_DEGRADED, KUBELET_CERTIFICATE};
 
 use super::checks::Checks;
 use crate::clients::api;
@@ -25,6 +25,7 @@ pub(super) async fn findings(host: &dyn Host, joined_with: &Requirements, report
     checks.other_distributions();
     checks.kubelet();
     checks.storage();
+    checks.raid_arrays();
     checks.name_servers();
     checks.proxies();
     checks.system();
@@ -58,7 +59,33 @@ fn certificate_finding(host: &dyn Host) -> Option<Finding> {
     Some(Finding { fatal: true, ..Finding::warning(KUBELET_CERTIFICATE, seen, "wait until Muster has replaced it") })
 }
 
+/// Describes each array in `mdstat`, the content of /proc/mdstat, that lacks a disk.
+fn degraded_arrays(mdstat: &str) -> Vec<String> {
+    let describe = |(at, line): (usize, &str)| {
+        let (name, members) = line.split_once(" : active ")?;
+        // As in `1046528 blocks super 1.0 [2/1] [U_]`.
+        let slots = mdstat.lines().nth(at + 1)?.rsplit_once('[')?.1.trim().strip_suffix(']')?;
+        let missing = slots.matches('_').count();
+        let is_rebuilding = mdstat.lines().nth(at + 2).is_some_and(|line| line.contains("recovery"));
+        let failed = members.split(' ').filter(|it| it.ends_with("(F)")).filter_map(|it| it.split('[').next());
+        let failed = failed.flat_map(|device| [", ", device, " has failed"]).collect::<String>();
+        let rebuild = if is_rebuilding { ", and a rebuild is running" } else { "" };
+        (missing > 0)
+            .then(|| format!("the RAID array {name} lacks {missing} of its {} disks{failed}{rebuild}", slots.len()))
+    };
+    mdstat.lines().enumerate().filter_map(describe).collect()
+}
+
 impl Checks<'_> {
+    fn raid_arrays(&mut self) {
+        let degraded = degraded_arrays(&read_text(self.host, "/proc/mdstat"));
+        if !degraded.is_empty() {
+            let fix = "replace the disk, and add the new one to the array. On the reference image, run `boot-mirror add \
+                       DISK`";
+            self.warn(DISK_DEGRADED, &degraded.join("; "), fix);
+        }
+    }
+
     fn node_addresses(&mut self) {
         let (host, manifest) = (self.host, self.settings_in(&API.manifest()));
         let advertised = manifests::flag_values(&manifest, "advertise-address").last().unwrap_or_default();
@@ -72,5 +99,39 @@ impl Checks<'_> {
                        node and join it again";
             self.warn("AddressChanged", &seen, fix);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_arrays_that_lack_a_disk_are_degraded() {
+        let mdstat = "Personalities : [raid0] [raid1]
+md0 : active raid1 sdb2[1] sda2[0]
+      1046528 blocks super 1.0 [2/2] [UU]
+      [=>...................]  check =  5.0% (52326/1046528) finish=1.0min speed=16000K/sec
+
+md1 : active raid0 sdd[1] sdc[0]
+      2093056 blocks super 1.2 512k chunks
+
+md2 : active raid1 sdf2[1](F) sde2[0]
+      1046528 blocks super 1.0 [2/1] [U_]
+      bitmap: 1/1 pages [4KB], 65536KB chunk
+
+md3 : active raid1 sdh2[2] sdg2[1]
+      1046528 blocks super 1.0 [2/1] [_U]
+      [=>...................]  recovery =  5.0% (52326/1046528) finish=1.0min speed=16000K/sec
+
+unused devices: <none>
+";
+        assert_eq!(
+            degraded_arrays(mdstat),
+            [
+                "the RAID array md2 lacks 1 of its 2 disks, sdf2 has failed",
+                "the RAID array md3 lacks 1 of its 2 disks, and a rebuild is running"
+            ]
+        );
     }
 }

@@ -3,12 +3,14 @@
 //! A job makes the machine converge to its settings, one subsystem after another. Each step compares
 //! before it writes, so a job resumes by running again, and a rollback converges to the previous settings.
 
+pub(super) mod network;
 mod registries;
 mod services;
 
 use std::time::Duration;
 
 use muster_cluster::configuration::APPLIED_PATH;
+use muster_cluster::host::network::{check_complete, placeholder};
 use muster_cluster::host::{HOST_PATH, HostConfiguration};
 use muster_cluster::maintenance::upgrade::Target;
 use muster_cluster::{Cause, Faults};
@@ -151,6 +153,10 @@ impl Upgrade<'_> {
         })?;
         let (mut faults, privileged) = (Faults::default(), desired.settings.privileged_fields());
         desired.settings.check("host", &mut faults);
+        check_complete("host.network", &desired.settings.network, &mut faults);
+        if let Some(name) = placeholder(&desired.settings.network) {
+            faults.add("host.network", format!("has {name}: list this node with its address in the cluster file"));
+        }
         for source in desired.settings.sources("host") {
             faults.check(&source.field, source.kind.check(desired.content(&source.path)));
         }
@@ -214,8 +220,9 @@ impl Convergence<'_> {
         let was_interrupted = std::mem::replace(&mut self.record.is_unfinished, true);
         self.save()?;
         let mut first_error = Ok(());
-        // Packages may need the proxy and the CAs, and may provide what the later subsystems configure.
+        // Packages may need the network, the proxy and the CAs, and may provide what the later subsystems configure.
         for subsystem in [
+            Subsystem::Network,
             Subsystem::Proxy,
             Subsystem::TrustStore,
             Subsystem::Kernel,
@@ -224,6 +231,7 @@ impl Convergence<'_> {
             Subsystem::Registries,
         ] {
             let outcome = match subsystem {
+                Subsystem::Network => Box::pin(self.network()).await,
                 Subsystem::Proxy => Box::pin(self.proxy()).await,
                 Subsystem::TrustStore => Box::pin(self.trust_store()).await,
                 Subsystem::Kernel => {
@@ -235,6 +243,8 @@ impl Convergence<'_> {
                 Subsystem::Registries => Box::pin(self.registries()).await,
             };
             match outcome {
+                // Only writing its files makes the network current.
+                Ok(()) if subsystem == Subsystem::Network => {}
                 Ok(()) => self.record.stale.retain(|it| *it != subsystem),
                 Err(JobResult::Failed(_)) if self.direction != Direction::Forward => {
                     first_error = first_error.and(outcome)

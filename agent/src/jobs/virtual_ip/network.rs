@@ -1,6 +1,6 @@
 //! Reads the machine's interfaces and neighbours with `ip`.
 
-use std::net::{IpAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use ipnet::IpNet;
@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::run;
 use crate::host::Host;
+use crate::host::content::read_text;
 use crate::host::virtual_ips::Link;
 
 /// The interval between checks whether an address has moved or answered.
@@ -112,12 +113,23 @@ impl Interfaces {
 
 /// Returns the MAC address of the machine that answers for `address`, or `None` if none does. ARP
 /// and neighbour discovery also find a machine whose firewall drops all packets.
-pub(super) async fn neighbour(host: &dyn Host, address: IpAddr, link: &Link) -> Result<Option<String>, String> {
+pub(crate) async fn neighbour(
+    host: &dyn Host,
+    address: IpAddr,
+    interface: &str,
+    source: IpAddr,
+) -> Result<Option<String>, String> {
     let text = address.to_string();
-    let command = |verb| ["neighbour", verb, "to", &text, "dev", &link.interface];
+    let command = |verb| ["neighbour", verb, "to", &text, "dev", interface];
     // The cache may name a machine that no longer has the address.
     run(host, "ip", &command("flush")).await?;
-    let sent = UdpSocket::bind((link.source, 0)).and_then(|socket| socket.send_to(&[], (address, DISCARD_PORT)));
+    let mut target = SocketAddr::new(address, DISCARD_PORT);
+    if let SocketAddr::V6(target) = &mut target {
+        // Only a link-local address uses its scope.
+        target
+            .set_scope_id(read_text(host, &format!("/sys/class/net/{interface}/ifindex")).trim().parse().unwrap_or(0));
+    }
+    let sent = UdpSocket::bind((source, 0)).and_then(|socket| socket.send_to(&[], target));
     sent.map_err(|error| format!("cannot send a packet to {address}: {error}"))?;
     let deadline = Instant::now() + NEIGHBOUR_TIMEOUT;
     loop {

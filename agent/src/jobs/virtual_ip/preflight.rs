@@ -60,7 +60,10 @@ pub(crate) async fn check(host: &dyn Host, required: &Requirement) -> Result<(),
         return Err(format!("{address} is already an address of this machine: {OTHER_ADDRESS}"));
     }
     let link = interfaces.link(*address, None).map_err(|problem| format!("{problem}: {OTHER_ADDRESS}"))?;
-    if !is_holder && let Some(mac) = network::neighbour(host, *address, &link).await?.filter(|it| !macs.contains(it)) {
+    if !is_holder
+        && let Some(mac) =
+            network::neighbour(host, *address, &link.interface, link.source).await?.filter(|it| !macs.contains(it))
+    {
         return Err(format!("{address} is in use by the machine with the MAC address {mac}: {OTHER_ADDRESS}"));
     }
     if address.is_ipv6() && kubelet_may_choose_ipv6(host) {

@@ -13,5 +13,7 @@ pub fn is_placeholder(value: &str) -> bool {
     // One repeated character, as in "0000", "ffffffff-ffff-…", "xxxx" or "....".
     let uniform =
         digits.windows(2).all(|pair| pair[0] == pair[1]) && (digits.len() != 1 || matches!(digits[0], '0' | 'x'));
-    uniform || PLACEHOLDERS.lines().filter(|line| !line.starts_with('#')).any(|known| known == plain)
+    // A UUID of one repeated byte, such as that of a space.
+    let is_filled = digits.len() == 32 && digits.chunks(2).all(|byte| *byte == digits[..2]);
+    uniform || is_filled || PLACEHOLDERS.lines().filter(|line| !line.starts_with('#')).any(|known| known == plain)
 }

@@ -6,14 +6,14 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
-use super::{HostSettings, SourceKind, split_url};
+use super::{HostSettings, SourceKind, network, split_url};
 use crate::ClusterSpec;
 use crate::check::{Faults, check_integers};
 use crate::configuration::files::STORED_SOURCE;
 use crate::names::{check_subdomain, check_subnets};
 
 /// The maximum number of entries in each list. A node reports drift for at most as many.
-const ENTRIES_MAX: usize = 64;
+pub(super) const ENTRIES_MAX: usize = 64;
 /// The maximum length of a name, a path or a sysctl's value, in bytes.
 const TEXT_MAX: usize = 253;
 /// The maximum length of a public key, in bytes. One for RSA with 16,384 bits fits.
@@ -32,12 +32,12 @@ const FORWARDING_SYSCTLS: [&str; 2] = ["net.ipv4.ip_forward", "net.ipv4.conf.all
 const PEM_BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const PEM_END: &str = "-----END CERTIFICATE-----";
 
-fn require(holds: bool, problem: &str) -> Result<(), String> {
+pub(super) fn require(holds: bool, problem: &str) -> Result<(), String> {
     if holds { Ok(()) } else { Err(problem.to_owned()) }
 }
 
 /// Checks whether `text` starts with a letter or digit, and otherwise has only those and `symbols`.
-fn is_word(text: &str, symbols: &str) -> bool {
+pub(super) fn is_word(text: &str, symbols: &str) -> bool {
     text.len() <= TEXT_MAX
         && text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || symbols.contains(c))
@@ -234,11 +234,13 @@ impl HostSettings {
         let module = |it: &str| require(is_word(it, "_-"), "must be a module's name without options, such as ip_vs");
         check_list(&format!("{field}.kernelModules"), &self.kernel_modules, module, faults);
         check_list(&format!("{field}.packages"), &self.packages, check_package, faults);
+        network::check(&format!("{field}.network"), &self.network, faults);
     }
 }
 
 impl ClusterSpec {
     pub(crate) fn check_hosts(&self, faults: &mut Faults) {
+        let before = faults.0.len();
         for (field, own) in self.host_settings() {
             own.check(&field, faults);
             let lists = [&own.trusted_cas, &own.time_servers, &own.ssh_keys, &own.kernel_modules, &own.packages];
@@ -250,6 +252,9 @@ impl ClusterSpec {
             {
                 faults.add(&field, format!("has a list with more than {ENTRIES_MAX} entries"));
             }
+        }
+        if faults.0.len() == before {
+            self.check_networks(faults);
         }
     }
 }

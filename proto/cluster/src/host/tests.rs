@@ -121,3 +121,64 @@ fn files_must_hold_what_their_field_expects() {
     }
     assert_eq!(["a b\r\n", "\n", "a\nb"].map(|it| SourceKind::Password.check(it).is_ok()), [true, false, false]);
 }
+
+fn mk_bonded() -> Value {
+    json!({ "network": {
+        "ethernets": { "uplinks": { "match": { "driver": "ice" } } },
+        "bonds": { "bond0": { "interfaces": ["uplinks"], "parameters": { "mode": "802.3ad" }, "mtu": 9000 } },
+        "vlans": { "vlan20": { "id": 20, "link": "bond0", "addresses": ["{address}/24", "{address6}/64"] } },
+    } })
+}
+
+#[test]
+fn a_node_gets_the_merged_network_with_its_addresses() {
+    let own = json!({ "network": {
+        "ethernets": { "uplinks": null, "a": { "match": { "macaddress": "52:54:00:12:34:18" } } },
+        "bonds": { "bond0": { "interfaces": ["a"], "mtu": null } },
+    } });
+    let mut spec = mk_spec(&json!({}), &mk_bonded(), &own);
+    spec.pools[0].nodes[0].address = "2001:db8::7,192.0.2.7".into();
+    assert_eq!(spec.faults(), []);
+    let settings = Settings::from_spec(&spec, |_| 0);
+    let expected = json!({
+        "ethernets": { "a": { "match": { "macaddress": "52:54:00:12:34:18" } } },
+        "bonds": { "bond0": { "interfaces": ["a"], "parameters": { "mode": "802.3ad" } } },
+        "vlans": { "vlan20": { "id": 20, "link": "bond0", "addresses": ["192.0.2.7/24", "2001:db8::7/64"] } },
+    });
+    assert_eq!(settings.for_host("gpu", "gpu-1", &[]).network, expected);
+    assert_eq!(settings.for_host("plain", "a", &[]).before_os_install().1, "");
+    spec.pools[0].nodes[0].address = "2001:db8::7,192.0.2.8".into();
+    assert_ne!(Settings::from_spec(&spec, |_| 0).host_digest("gpu", "gpu-1"), settings.host_digest("gpu", "gpu-1"));
+    spec.pools[0].nodes[0].address = "192.0.2.8".into();
+    let faults: Vec<String> = spec.faults().iter().map(ToString::to_string).collect();
+    assert_eq!(faults, ["spec.pools[0].nodes[0].address: must have an address for {address6} in host.network"]);
+}
+
+#[test]
+fn invalid_networks_are_refused_with_their_path() {
+    let port = |device: Value| json!({ "ethernets": { "a": device } });
+    for (network, field) in [
+        (json!([]), ""),
+        (json!({ "wifis": {} }), ".wifis"),
+        (json!({ "renderer": "NetworkManager" }), ".renderer"),
+        (json!({ "ethernets": { "a-name-of-16-bytes": {} } }), ".ethernets.a-name-of-16-bytes"),
+        (port(json!({ "auth": { "password": "secret" } })), ".ethernets.a.auth"),
+        (port(json!({ "openvswitch": {} })), ".ethernets.a.openvswitch"),
+        (port(json!({ "gateway4": "192.0.2.1" })), ".ethernets.a.gateway4"),
+        (port(json!({ "match": {} })), ".ethernets.a.match"),
+        (port(json!({ "match": { "driver": "ice\n[Network]" } })), ".ethernets.a.match.driver"),
+        (port(json!({ "addresses": ["192.0.2.1"] })), ".ethernets.a.addresses[0]"),
+        (port(json!({ "addresses": ["192.0.2.1/33"] })), ".ethernets.a.addresses[0]"),
+        (port(json!({ "addresses": ["{name}/24"] })), ".ethernets.a.addresses[0]"),
+        (port(json!({ "routes": [{ "to": "default", "via": null }] })), ".ethernets.a.routes[0].via"),
+        (port(json!({ "routes": [{ "via": "192.0.2.1" }] })), ".ethernets.a.routes"),
+        (port(json!({ "nameservers": { "search": ["a b"] } })), ".ethernets.a.nameservers.search[0]"),
+        (port(json!({ "mtu": 100 })), ".ethernets.a.mtu"),
+        (json!({ "bonds": { "b": { "interfaces": ["a"] } } }), ".bonds.b.interfaces"),
+        (json!({ "vlans": { "v": { "id": 2, "link": "a" } } }), ".vlans.v.link"),
+    ] {
+        let faults = of_cluster(&json!({ "network": network })).faults();
+        let fields: Vec<&str> = faults.iter().map(|fault| fault.field.as_str()).collect();
+        assert_eq!(fields, [format!("spec.host.network{field}")], "{network}");
+    }
+}

@@ -1,10 +1,11 @@
-//! A machine's disks, and the selection of one for an OS image.
+//! A machine's disks, and the selection of those for an OS image.
 
 use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::enums::DiskPick;
 use crate::is_default;
 
 /// The maximum length of a [`Disk::id`], in bytes.
@@ -45,6 +46,9 @@ pub struct Disk {
     /// multipath device.
     #[serde(skip_serializing_if = "is_default")]
     pub in_use: bool,
+    /// Whether a partition of the disk holds the root file system, alone or in a software RAID array.
+    #[serde(skip_serializing_if = "is_default")]
+    pub has_root: bool,
     /// The type of partition table or file system that udev found, such as `gpt`. An empty value does
     /// not prove that the disk is empty.
     #[serde(skip_serializing_if = "is_default")]
@@ -70,6 +74,7 @@ impl fmt::Display for Disk {
             (self.removable, "removable"),
             (self.read_only, "read-only"),
             (self.in_use, "in use"),
+            (self.has_root, "root"),
         ];
         for (_, flag) in flags.into_iter().filter(|(is_set, _)| *is_set) {
             write!(f, ", {flag}")?;
@@ -91,9 +96,13 @@ pub struct DiskSelector {
     /// The model. `*` matches any text.
     #[serde(skip_serializing_if = "is_default")]
     pub model: String,
-    /// The serial number. `*` matches any text.
+    /// The serial number, or several separated by commas. `*` matches any text.
     #[serde(skip_serializing_if = "is_default")]
     pub serial: String,
+    /// How to choose if too many disks match, and all have the same size. If absent, the installation
+    /// stops.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pick: Option<DiskPick>,
 }
 
 impl DiskSelector {
@@ -105,51 +114,71 @@ impl DiskSelector {
         self.sizes().map(drop)
     }
 
-    /// Returns the only disk that matches. Removable and read-only disks, and those in use, never match.
+    /// Returns the disk for an image, or the 2 disks of a mirror, sorted by ID. Removable and read-only
+    /// disks, and those in use, never match.
     ///
-    /// `needed` is the image's size in bytes. It does not narrow the selection, so that the choice
-    /// between 2 disks never depends on the image.
+    /// `needed` is the image's size in bytes. Neither it nor the disks' content narrows the selection,
+    /// so an interrupted installation selects the same disks again.
     ///
     /// # Errors
-    /// Returns a message that names the fix and lists the disks, if the selector is invalid, if no
-    /// disk or several disks match, or if the disk is too small.
-    pub fn select<'a>(&self, disks: &'a [Disk], needed: u64) -> Result<&'a Disk, String> {
-        let sizes = self.sizes()?;
+    /// Returns a message that names the fix and lists the disks, if the selector is invalid, if too few
+    /// or too many disks match, or if a disk is too small.
+    pub fn select<'a>(&self, disks: &'a [Disk], is_mirror: bool, needed: u64) -> Result<Vec<&'a Disk>, String> {
+        let (sizes, count) = (self.sizes()?, 1 + usize::from(is_mirror));
         let is_match = |disk: &&Disk| {
             disk.is_candidate()
                 && sizes.contains(&disk.size)
                 && matches_pattern(&self.model, &disk.model)
-                && matches_pattern(&self.serial, &disk.serial)
+                && (self.serial.is_empty() || self.serials().any(|serial| matches_pattern(serial, &disk.serial)))
         };
-        let matching: Vec<&Disk> = disks.iter().filter(is_match).collect();
-        let shares_serial = |disk: &Disk| disk.id.is_empty() && !disk.serial.is_empty();
-        match matching[..] {
-            [disk] if disk.size >= needed => Ok(disk),
-            [disk] => Err(format!(
-                "the image needs {}, which is more than disk {disk}: select a larger disk with the pool's install.disk",
+        let mut matching: Vec<&Disk> = disks.iter().filter(is_match).collect();
+        if disks.is_empty() {
+            let fix = "attach one, or add the driver of its storage controller to the image";
+            return Err(format!("this machine has no disk: {fix}"));
+        }
+        if matching.len() < count {
+            let problem = if matching.is_empty() { "no disk matches" } else { "a mirror needs 2 disks, but 1 matches" };
+            return Err(format!(
+                "{problem} the disk selector, which skips removable, read-only and used disks: change the pool's \
+                 install.disk or the node's disk. The disks are {}",
+                list(&Vec::from_iter(disks))
+            ));
+        }
+        if let Some(fix) = self.ambiguity(&matching, count) {
+            return Err(format!("{} disks match the disk selector{fix}. They are {}", matching.len(), list(&matching)));
+        }
+        matching.sort_by_key(|disk| &disk.id);
+        matching.truncate(count);
+        match matching.iter().find(|disk| disk.size < needed) {
+            Some(disk) => Err(format!(
+                "the image needs {}, which is more than disk {disk}: select a larger disk",
                 format_size(needed)
             )),
-            [] if disks.is_empty() => Err("this machine has no disk: attach one, or add the driver of its storage \
-                                           controller to the image"
-                .to_owned()),
-            [] => Err(format!(
-                "no disk matches the pool's install.disk: change it to match a disk that is not removable, read-only \
-                 or in use. The disks are {}",
-                list(&Vec::from_iter(disks))
-            )),
-            [first, second, ..] if shares_serial(first) && first.serial == second.serial => Err(format!(
-                "{} disks match the pool's install.disk, and some have the same serial number, as paths to one disk \
-                 do: select by size or model, or disconnect all but one. They are {}",
-                matching.len(),
-                list(&matching)
-            )),
-            _ => Err(format!(
-                "{} disks match the pool's install.disk: set minSize, maxSize, model or serial so that only one does. \
-                 They are {}",
-                matching.len(),
-                list(&matching)
-            )),
+            None => Ok(matching),
         }
+    }
+
+    /// Returns why `count` disks cannot be chosen from `matching`, and the fix.
+    fn ambiguity(&self, matching: &[&Disk], count: usize) -> Option<&'static str> {
+        if matching.len() > 1 && matching.iter().any(|disk| disk.id.is_empty()) {
+            Some(
+                ", and some have no ID or the same serial number, as paths to one disk do: select by size or model, \
+                 or disconnect the others",
+            )
+        } else if matching.len() == count {
+            None
+        } else if matching.iter().any(|disk| disk.size != matching[0].size) {
+            Some(
+                ", and differ in size: set minSize, maxSize, model or serial in the pool's install.disk or the node's disk",
+            )
+        } else {
+            let fix = ": set `pick: first`, or a model or serial, in the pool's install.disk or the node's disk";
+            self.pick.is_none().then_some(fix)
+        }
+    }
+
+    fn serials(&self) -> impl Iterator<Item = &str> {
+        self.serial.split(',').map(str::trim).filter(|serial| !serial.is_empty())
     }
 
     fn sizes(&self) -> Result<std::ops::RangeInclusive<u64>, String> {
@@ -256,7 +285,7 @@ mod tests {
     #[test]
     fn exactly_one_disk_must_match_all_conditions() {
         let disks = [mk_disk("sda", 4000, "ST4000", "Z1"), mk_disk("sdb", 480, "Samsung SSD", "S1")];
-        let select = |json, needed| mk_selector(json).select(&disks, needed).map(|disk| disk.name.as_str());
+        let select = |json, needed| mk_selector(json).select(&disks, false, needed).map(|disks| disks[0].name.as_str());
         assert_eq!(select(r#"{"maxSize":"480G"}"#, GB), Ok("sdb"));
         assert_eq!(select(r#"{"minSize":"481G"}"#, GB), Ok("sda"));
         assert_eq!(select(r#"{"model":"S*","serial":"S1"}"#, GB), Ok("sdb"));
@@ -265,7 +294,33 @@ mod tests {
         let both = select("{}", 500 * GB).unwrap_err();
         assert!(both.starts_with("2 disks match") && both.contains("sda (") && both.contains("sdb ("), "{both}");
         assert!(select(r#"{"serial":"S1"}"#, 500 * GB).unwrap_err().starts_with("the image needs 500.0 GB"));
-        assert!(DiskSelector::default().select(&[], 0).unwrap_err().contains("has no disk"));
+        assert!(DiskSelector::default().select(&[], false, 0).unwrap_err().contains("has no disk"));
+    }
+
+    #[test]
+    fn pick_and_mirror_choose_by_id_among_disks_of_equal_size() {
+        let twin = |name, serial| mk_disk(name, 480, "SSD", serial);
+        let disks = [twin("sda", "C"), twin("sdb", "B"), twin("sdc", "A"), mk_disk("sdd", 4000, "HDD", "0")];
+        for (json, is_mirror, expected) in [
+            (r#"{"model":"SSD","pick":"first"}"#, false, "sdc"),
+            (r#"{"model":"SSD","pick":"first"}"#, true, "sdc sdb"),
+            (r#"{"serial":"C, A,"}"#, true, "sdc sda"),
+            (r#"{"model":"SSD"}"#, true, "3 disks match the disk selector: set `pick: first`"),
+            (r#"{"pick":"first"}"#, false, "4 disks match the disk selector, and differ in size"),
+            (r#"{"serial":"A","pick":"first"}"#, true, "a mirror needs 2 disks"),
+            (r#"{"serial":","}"#, false, "no disk matches"),
+        ] {
+            match mk_selector(json).select(&disks, is_mirror, 0) {
+                Ok(disks) => assert_eq!(Vec::from_iter(disks.iter().map(|it| &*it.name)).join(" "), expected),
+                Err(error) => assert!(error.starts_with(expected), "{json}: {error}"),
+            }
+        }
+        let paths = ["sda", "sdb"].map(|name| Disk { id: String::new(), ..twin(name, "A") });
+        for is_mirror in [false, true] {
+            assert!(
+                mk_selector(r#"{"pick":"first"}"#).select(&paths, is_mirror, 0).unwrap_err().contains("paths to one")
+            );
+        }
     }
 
     #[test]
@@ -277,15 +332,15 @@ mod tests {
             (Disk { in_use: true, ..disk }, ", in use)"),
         ] {
             let disks = [excluded, mk_disk("sdb", 100, "", "B")];
-            assert_eq!(DiskSelector::default().select(&disks, 0).unwrap().name, "sdb");
-            assert!(mk_selector(r#"{"serial":"A"}"#).select(&disks, 0).unwrap_err().contains(why));
+            assert_eq!(DiskSelector::default().select(&disks, false, 0).unwrap()[0].name, "sdb");
+            assert!(mk_selector(r#"{"serial":"A"}"#).select(&disks, false, 0).unwrap_err().contains(why));
         }
     }
 
     #[test]
     fn shared_serial_number_is_ambiguous_and_long_lists_are_cut() {
         let path = |number| Disk { id: String::new(), ..mk_disk(&format!("sd{number}"), 100, "LUN", "A") };
-        let error = mk_selector(r#"{"serial":"A"}"#).select(&Vec::from_iter((0..10).map(path)), 0).unwrap_err();
+        let error = mk_selector(r#"{"serial":"A"}"#).select(&Vec::from_iter((0..10).map(path)), false, 0).unwrap_err();
         assert!(error.contains("the same serial number") && error.ends_with("and 2 more"), "{error}");
     }
 }

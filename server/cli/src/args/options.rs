@@ -11,6 +11,7 @@ use super::{
     GetArgs, JobCommand, Kind, LockCommand, NodeCommand, OperationCommand, ServerCommand, SnapshotCommand,
     StorageCommand, Subject, TokenCommand, UserCommand, definition,
 };
+use crate::power::args::{MachineCommand, PowerCommand};
 
 #[cfg(test)]
 mod tests;
@@ -260,7 +261,9 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
     match command {
         NodeCommand::List(args) => for_get(args, chosen),
         NodeCommand::Describe { .. } => in_cluster,
-        NodeCommand::Import(_) => accepts(CLIENT, DOCUMENT).cluster(true),
+        NodeCommand::Import(_) | NodeCommand::Machine(MachineCommand::Power(PowerCommand::Status { .. })) => {
+            accepts(CLIENT, DOCUMENT).cluster(true)
+        }
         NodeCommand::Remove(args) if args.waiting => accepts(CLIENT, DOCUMENT).ignoring(REMOVAL_ONLY),
         NodeCommand::Remove(args) if args.forget => in_cluster.ignoring(REMOVAL_ONLY),
         NodeCommand::Unlock(_) => in_cluster.ignoring(&["reason"]),
@@ -269,6 +272,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
         | NodeCommand::Deny(_)
         | NodeCommand::Retry(_)
         | NodeCommand::Maintain(_)
+        | NodeCommand::Machine(_)
         | NodeCommand::Remove(_)
         | NodeCommand::Replace(_)
         | NodeCommand::Lock(_)

@@ -37,6 +37,7 @@ list_requests! {
     jobs.list_locks(ListLocksRequest) -> ClusterLock;
     nodes.list_nodes(ListNodesRequest) -> Node;
     operations.list_operations(ListOperationsRequest) -> Operation;
+    power.list_bmcs(ListBmcsRequest) -> Bmc;
     tokens.list_tokens(ListTokensRequest) -> Token;
     users.list_users(ListUsersRequest) -> User;
 }

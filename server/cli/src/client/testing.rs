@@ -333,6 +333,31 @@ muster_proto::impl_service!(
 );
 
 muster_proto::impl_service!(
+    /// BMCs, and the power of machines.
+    impl PowerService for Fake {
+        async fn bind_bmc(&self, _: Request<BindBmcRequest>) -> RpcResult<Bmc> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn unbind_bmc(&self, _: Request<BmcRequest>) -> RpcResult<Bmc> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn list_bmcs(&self, _: Request<ListBmcsRequest>) -> RpcResult<BmcList> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn get_power_state(&self, _: Request<BmcRequest>) -> RpcResult<Bmc> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn request_power(&self, _: Request<PowerRequest>) -> RpcResult<OperationList> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+    }
+);
+
+muster_proto::impl_service!(
     /// Bundles and OS images.
     impl ArtifactService for Fake {
         async fn upload_artifact_file(

@@ -123,6 +123,7 @@ fn check(all: &[muster_proto::admin::v1::Condition], kind: &'static str) -> Resu
         Some(condition) => Err(show::condition_summary(condition)),
         // The servers omit this condition when there is no drift.
         None if kind == <&str>::from(ClusterCondition::Drifted) && !all.is_empty() => Ok("no drift".to_owned()),
+        None if kind == <&str>::from(NodeCondition::DiskDegraded) && !all.is_empty() => Ok("not degraded".to_owned()),
         None if kind == <&str>::from(ClusterCondition::AddonsReady) && !all.is_empty() => Ok("no add-ons".to_owned()),
         None => Err(format!("condition {kind} is not reported yet")),
     }

@@ -14,6 +14,8 @@ pub(super) enum ColumnKind {
     Role,
     Address,
     ProviderId,
+    /// The serial numbers of the disks for the OS image.
+    DiskSerial,
     Mac,
     /// A hardware identifier, such as a serial number or UUID. Contains the machine selector key,
     /// such as `serial`.
@@ -34,7 +36,7 @@ pub(super) const NODE_LABEL: &str = "nodeLabel.";
 
 /// The recognised column names for each [`ColumnKind`], in order of precedence and normalised by
 /// [`normalise_key`]. Each list starts with the name used in Muster's native format.
-const NAMES: [(ColumnKind, &str); 14] = [
+const NAMES: [(ColumnKind, &str); 15] = [
     (
         ColumnKind::Name,
         "name metadataname nodename inventoryhostname hostname host node servername server machine devicename device \
@@ -49,6 +51,7 @@ const NAMES: [(ColumnKind, &str); 14] = [
          primaryip6 primaryip6address primaryipv6",
     ),
     (ColumnKind::ProviderId, "providerid"),
+    (ColumnKind::DiskSerial, "diskserial"),
     (
         ColumnKind::Identifier("serial"),
         "serial serialnumber serialno sn servicetag systemserial systemserialnumber productserial seriennummer \

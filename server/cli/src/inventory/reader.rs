@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use muster_cluster::facts::is_placeholder;
+use muster_cluster::install::disk::DiskSelector;
 use muster_cluster::names::{is_label_key, is_label_value};
 use muster_cluster::{NamedNode, Selector};
 
@@ -38,7 +39,8 @@ impl<'a> Reader<'a> {
         let keys: BTreeSet<&str> = records.iter().flat_map(|it| &it.cells).map(|(key, _)| key.as_str()).collect();
         let has = |names: &[&str]| keys.iter().any(|key| names.contains(&normalise_key(key).as_str()));
         let mut reader = Self {
-            is_native: has(&["name"]) && keys.iter().all(|key| columns::is_native_column(key)),
+            is_native: has(&["name"])
+                && keys.iter().all(|key| columns::is_native_column(key) || super::bmc::is_bmc_column(key)),
             has_identifiers: false,
             lists_interfaces: has(&["device", "devicename"]) && has(&["name"]) && has(&INTERFACE_KEYS),
             has_own_uuid: has(&RECORD_UUID_KEYS),
@@ -123,11 +125,22 @@ impl<'a> Reader<'a> {
         }
         let address = addresses.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(",");
         let provider_id = self.take(cells, (ColumnKind::ProviderId, "providerID"), text)?.pop().unwrap_or_default();
+        let serials = self.take(cells, (ColumnKind::DiskSerial, "diskSerial"), |cell| {
+            values::check_intact(cell).map(|()| cell.to_owned())
+        })?;
+        let disk = Box::new(DiskSelector { serial: serials.join(","), ..DiskSelector::default() });
         Ok(Row {
             location: record.location.clone(),
             pool: self.take(cells, (ColumnKind::Pool, "pool"), text)?.pop().unwrap_or_default(),
             roles: self.take(cells, (ColumnKind::Role, "role"), text)?,
-            node: NamedNode { address, provider_id, selector, labels: self.labels(cells)?, ..NamedNode::new(name) },
+            node: NamedNode {
+                address,
+                provider_id,
+                selector,
+                disk,
+                labels: self.labels(cells)?,
+                ..NamedNode::new(name)
+            },
         })
     }
 

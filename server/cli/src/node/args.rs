@@ -41,6 +41,9 @@ pub enum NodeCommand {
     Remove(RemoveNodeArgs),
     /// Remove a control plane, then join a machine that is pending approval in its place
     Replace(ReplaceNodeArgs),
+    /// The commands that use BMCs.
+    #[command(flatten)]
+    Machine(crate::power::args::MachineCommand),
     /// Quarantine a node so that it receives no work or secrets until unlocked
     Lock(NodeArgs),
     /// Unlock a locked node
@@ -52,7 +55,7 @@ pub enum NodeCommand {
     Adopt(AdoptArgs),
     /// Allow the installation of the pool's OS image to destroy the data on a disk
     ///
-    /// The consent applies to one disk of one machine, which the pool's disk selector must match. It
+    /// The consent applies to the named disks of a machine, which its disk selector must match. It
     /// ends when the installation succeeds. It is refused for a machine that may be an etcd member.
     WipeDisk(WipeDiskArgs),
 }
@@ -61,12 +64,16 @@ pub enum NodeCommand {
 #[derive(Debug, Args)]
 pub struct WipeDiskArgs {
     /// Node name, ID, or ID prefix of at least 8 characters
-    pub node: String,
-    /// ID of the disk, as shown by `muster describe node`
-    #[arg(required_unless_present = "cancel")]
-    pub disk: Option<String>,
+    #[arg(required_unless_present = "pool")]
+    pub node: Option<String>,
+    /// IDs of the disks, as shown by `muster describe node`
+    #[arg(value_name = "DISK", required_unless_present_any = ["cancel", "pool"])]
+    pub disks: Vec<String>,
+    /// List the selected disks of all machines that wait for their installation in this pool
+    #[arg(long, conflicts_with = "node")]
+    pub pool: Option<String>,
     /// Cancel the consent, and stop an installation that uses it
-    #[arg(long, conflicts_with = "disk")]
+    #[arg(long, conflicts_with = "disks")]
     pub cancel: bool,
     /// Do not ask for confirmation
     #[arg(long, short)]
@@ -164,8 +171,8 @@ pub struct ImportNodesArgs {
     ///
     /// The columns are name, pool, address, and these machine identifiers: mac, serial, uuid,
     /// hostname, asset, product, manufacturer, board-serial, label.NAME. The columns rack, zone,
-    /// region and nodeLabel.KEY become labels of the Node. Files from NetBox, MAAS,
-    /// Ansible, Metal3, Tinkerbell and OpenStack are accepted unmodified.
+    /// region and nodeLabel.KEY become labels of the Node, and diskSerial selects the disk for the OS
+    /// image. Files from NetBox, MAAS, Ansible, Metal3, Tinkerbell and OpenStack are accepted unmodified.
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// Print the changes without applying them

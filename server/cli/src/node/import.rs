@@ -11,9 +11,6 @@ use crate::exit::{Exit, Failure};
 use crate::inventory;
 use crate::show;
 
-/// Maximum inventory size in bytes. MAAS prints about 50 KiB per machine.
-const BYTES_MAX: u64 = 64 << 20;
-
 pub(crate) async fn run(
     args: &ImportNodesArgs,
     session: &Session,
@@ -21,7 +18,7 @@ pub(crate) async fn run(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let invalid = |why: String| Failure::new(Exit::Invalid, format!("{}: {}", args.file.display(), plain(&why)));
-    let content = read_file(&args.file, BYTES_MAX, console)?;
+    let content = read_file(&args.file, inventory::BYTES_MAX, console)?;
     let listed = inventory::decode(&content).and_then(|text| inventory::read(&text)).map_err(invalid)?;
     listed.notes.iter().for_each(|note| console.warn(&plain(note)));
     let cluster = session.chosen_cluster(cluster).await?;

@@ -174,7 +174,7 @@ pub(crate) fn node_fields(node: &Node, now: Timestamp) -> Fields {
         .add("Maintenance", maintenance(node))
         .add("Generation", generation(node))
         .add("OS installed", if node.os_installed { "yes: boots from its disk" } else { "" })
-        .add("May wipe disk", node.wipe_disk.clone())
+        .add("May wipe disk", node.wipe_disks.join(", "))
         .add("Ready source", node.ready_source.clone())
         .add("Simulated", if node.simulated { "yes: kubeadm was not run" } else { "" })
         .add("Locked", yes(node.locked))

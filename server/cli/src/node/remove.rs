@@ -97,7 +97,7 @@ async fn remove(
 ) -> Result<Exit, Failure> {
     // --yes never confirms that a machine is off. Without a confirmation, the server names the fix.
     let may_ask = console.interactive && !args.yes;
-    let off = || nodes.iter().filter(|node| args.powered_off || (may_ask && !node.connected));
+    let off = || nodes.iter().filter(|node| args.powered_off || (may_ask && !node.connected && !node.fenced));
     let mut request = RemoveNodesRequest {
         request_id: String::new(),
         nodes: nodes.iter().map(|node| node.id.clone()).collect(),

@@ -1,10 +1,12 @@
 //! A complete dnsmasq configuration. It sends the PXE firmware of x86 machines to iPXE, and iPXE to
 //! the servers' boot script.
 
-use std::net::Ipv4Addr;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
 
 use clap::Args;
 use ipnet::Ipv4Net;
+use muster_cluster::ClusterSpec;
 
 use crate::exit::{Exit, Failure};
 
@@ -95,6 +97,11 @@ impl DnsmasqArgs {
         }
     }
 
+    /// Checks whether dnsmasq is to be the DHCP server, and so needs the [`reservations`].
+    pub(super) const fn assigns_addresses(&self) -> bool {
+        self.range.is_some()
+    }
+
     /// Renders the configuration. `servers` holds the `http://HOST:PORT` of each Muster server.
     ///
     /// # Errors
@@ -141,6 +148,25 @@ impl DnsmasqArgs {
         }));
         lines.join("\n")
     }
+}
+
+/// Renders a reservation for each listed node that has an IPv4 address. Each line begins with a line break.
+pub(super) fn reservations(specs: &[ClusterSpec]) -> String {
+    let (mut lines, mut taken) = (Vec::new(), BTreeSet::new());
+    let is_mac = |mac: &&str| mac.len() == 17 && mac.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b':');
+    for (_, node) in specs.iter().flat_map(ClusterSpec::named_nodes) {
+        let Some(address) = node.addresses().find(IpAddr::is_ipv4) else { continue };
+        let macs: Vec<&str> = node.selector.macs.iter().map(String::as_str).filter(is_mac).collect();
+        lines.push(if macs.is_empty() {
+            format!("\n# {} has no reservation, because its entry has no MAC address.", node.name)
+        } else if taken.insert(address) {
+            format!("\ndhcp-host={},{address},infinite # {}", macs.join(","), node.name)
+        } else {
+            // dnsmasq would not start.
+            format!("\n# {} has no reservation, because a node of another cluster has {address}.", node.name)
+        });
+    }
+    lines.concat()
 }
 
 fn proxy(subnet: Ipv4Net) -> String {
@@ -227,6 +253,29 @@ mod tests {
         );
     }
 
+    fn mk_reservations() -> String {
+        let spec = serde_json::json!({ "name": "a", "kubernetes": {}, "pools": [{ "name": "w", "role": "worker", "nodes": [
+            { "name": "w1", "address": "2001:db8::7,192.0.2.7", "match": { "mac": ["52:54:00:00:00:01", "52:54:00:00:00:02"] } },
+            { "name": "w2", "address": "192.0.2.8", "match": { "serial": "S2" } },
+            { "name": "w3", "match": { "mac": "52:54:00:00:00:03" } },
+        ] }] });
+        let spec = ClusterSpec::from_json(&spec.to_string()).unwrap();
+        reservations(&[spec.clone(), spec])
+    }
+
+    #[test]
+    fn each_address_with_a_mac_address_is_reserved_once() {
+        let text = mk_reservations();
+        assert_lines(
+            &text,
+            &[
+                "dhcp-host=52:54:00:00:00:01,52:54:00:00:00:02,192.0.2.7,infinite # w1",
+                "# w2 has no reservation, because its entry has no MAC address.",
+            ],
+        );
+        assert_eq!(text.matches("dhcp-host").count(), 1, "{text}");
+    }
+
     #[test]
     fn invalid_options_are_refused() {
         for (line, problem) in [
@@ -259,7 +308,7 @@ mod tests {
     fn dnsmasq_accepts_both_forms() {
         for line in [PROXY, RANGE] {
             let mut file = tempfile::NamedTempFile::new().unwrap();
-            writeln!(file, "{}", render(line).unwrap()).unwrap();
+            writeln!(file, "{}{}", render(line).unwrap(), mk_reservations()).unwrap();
             let output = Command::new("dnsmasq").args(["--test", "-C"]).arg(file.path()).output().unwrap();
             assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
         }

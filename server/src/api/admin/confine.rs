@@ -120,6 +120,9 @@ names! {
     RenewCertificatesRequest { cluster: cluster }
     UpgradeClusterRequest { cluster: cluster }
     MaintenanceRequest { cluster: cluster }
+    BmcRequest { cluster: cluster }
+    ListBmcsRequest { cluster: cluster }
+    PowerRequest { cluster: cluster }
     NodeRequest { node: node }
     WipeDiskRequest { node: node }
     MaintainNodesRequest { nodes: nodes }

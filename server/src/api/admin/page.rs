@@ -38,7 +38,7 @@ macro_rules! list_requests {
 }
 
 list_requests! {
-    ListClustersRequest ListEventsRequest ListJobsRequest ListLocksRequest
+    ListBmcsRequest ListClustersRequest ListEventsRequest ListJobsRequest ListLocksRequest
     ListNodesRequest ListOperationsRequest ListTokensRequest ListUsersRequest
 }
 

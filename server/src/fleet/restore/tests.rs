@@ -80,6 +80,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
             SecretName::BootstrapToken(..) => b"the token",
             SecretName::FleetKey(_)
             | SecretName::Addon(..)
+            | SecretName::Bmc(..)
             | SecretName::ManagedFiles(..)
             | SecretName::SnapshotFiles(..)
             | SecretName::SnapshotKey(..) => &plain,

@@ -39,8 +39,13 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     let mut configuration = HostConfiguration {
         digest: generation.settings.host_digest(pool, name),
         settings: generation.settings.for_host(pool, name, &peers),
+        endpoint: cluster.endpoint().to_owned(),
         ..HostConfiguration::default()
     };
+    if cluster.awaits_os_install(&records.node) {
+        (configuration.settings, configuration.digest) =
+            std::mem::take(&mut configuration.settings).before_os_install();
+    }
     let mut scrub = Vec::new();
     for source in configuration.settings.sources("host") {
         let missing = || format!("the content of {} is not stored: apply the cluster file again", source.path);

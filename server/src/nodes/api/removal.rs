@@ -55,10 +55,12 @@ fn parse(state: &State, body: RemoveNodesRequest) -> Result<StartRemoval, Operat
     let ids = |field, all: &[String]| -> Result<BTreeSet<NodeId>, OperationError> {
         all.iter().map(|text| resolve::node_id(state, field, text)).collect()
     };
-    let (nodes, powered_off) = (ids("nodes", &body.nodes)?, ids("powered_off", &body.powered_off)?);
+    let (nodes, mut powered_off) = (ids("nodes", &body.nodes)?, ids("powered_off", &body.powered_off)?);
     if !powered_off.is_subset(&nodes) {
         return Err(OperationError::invalid("powered_off", "must list only nodes that are also in `nodes`"));
     }
+    powered_off
+        .extend(nodes.iter().filter(|id| state.nodes.get(id).is_some_and(|it| state.is_node_fenced(it))).cloned());
     Ok(StartRemoval {
         nodes,
         powered_off,

@@ -22,6 +22,9 @@ messages! {
     move_during_rollout(name, target) =
         "{name} cannot move to another pool during the rollout of {target}: wait for its end, or cancel it";
     node_moved(from, to) = "moved from pool {from} to pool {to}";
+    node_address_immutable(name) =
+        "{name} has joined with another address, which cannot change: remove the node, and join it with the new one";
+    node_address_missing(name) = "host.network needs the address of {name}: list that node with its address";
     pool_role_in_use(pool, name, role) =
         "pool {pool:?} has node {name} of role {role}, so the pool's role can't be changed";
     token_revoked_for_unlisted_node(id, name) = "token {id} was revoked: the cluster file no longer lists {name}";

@@ -84,7 +84,7 @@ impl Cluster {
         // The Node may have become Ready since the last sync listed it.
         let is_listed = node.placement().is_some_and(|place| record.unavailable.contains(&place.name));
         let ready_ms = node.api.as_ref().filter(|it| it.node.as_ref().is_some_and(|it| it.ready)).map(|it| it.at_ms);
-        if own.cycle.as_ref().is_some_and(Cycle::is_active) || (has_job && !is_skipped) {
+        if own.cycle.as_ref().is_some_and(Cycle::is_active) || (has_job && !is_skipped) || node.is_switched_off() {
             Availability::InMaintenance
         } else if is_skipped {
             Availability::Skipped

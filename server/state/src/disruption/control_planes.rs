@@ -48,7 +48,9 @@ impl State {
         let etcd_joiner = cluster.lock(LockKind::EtcdJoin).holder;
         let others = self.control_planes(&cluster.id).filter(|other| node.is_none_or(|node| node.id != other.id));
         others.filter(|other| other.attached.is_some()).find_map(|other| {
-            if etcd_joiner.as_ref() == Some(&other.id) && !other.has_stopped() {
+            if other.is_switched_off() {
+                return Some(Blocker::Down(other.label(), msg::being_powered_off()));
+            } else if etcd_joiner.as_ref() == Some(&other.id) && !other.has_stopped() {
                 return Some(Blocker::Joining(other.label()));
             }
             // A reboot job ends when the agent starts, which may be before the node's etcd does.
@@ -97,7 +99,7 @@ pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
         return Some(msg::locked_or_unverified());
     }
-    if node.attached.is_none() {
+    if node.attached.is_none() || node.is_switched_off() {
         return Some(msg::agent_not_connected());
     }
     (!node.job_kinds.contains(kind)).then(msg::agent_too_old)
@@ -115,7 +117,7 @@ fn why_down_except(node: &Node, ignored: &[String]) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
         return Some(msg::locked_or_unverified());
     }
-    if node.disconnection().is_some() {
+    if node.disconnection().is_some() || node.is_switched_off() {
         return Some(msg::agent_disconnected());
     }
     if node.lacks_kubelet() || lost_membership(node).is_some() {

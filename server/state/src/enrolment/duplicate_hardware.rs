@@ -12,6 +12,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use muster_cluster::facts::uuid_key;
+
 use crate::{
     Change, NodeId, Reason, State,
     facts::Facts,
@@ -96,7 +98,7 @@ pub(crate) fn same_hardware_ids(one: &Facts, other: &Facts) -> bool {
 /// Checks whether both the UUID and the serial number differ, which proves that these are two
 /// machines.
 pub(crate) fn are_two_machines(one: &Facts, other: &Facts) -> bool {
-    differs(&one.uuid, &other.uuid) && differs(&one.serial, &other.serial)
+    differs(&uuid_key(&one.uuid), &uuid_key(&other.uuid)) && differs(&one.serial, &other.serial)
 }
 
 /// Checks whether two sets of facts share a hardware identifier and may describe the same machine.

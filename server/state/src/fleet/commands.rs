@@ -303,7 +303,7 @@ impl State {
         self.changes.push(Change::Fleet);
         self.event(true, Reason::DataRolledBack, msg::data_rolled_back(), None, None);
         // The disks may have been installed in the lost part of the log.
-        let consenting = self.nodes.values_mut().filter(|node| node.install.wipe.is_some());
+        let consenting = self.nodes.values_mut().filter(|node| !node.install.wipe.is_empty());
         let ended: Vec<_> = consenting
             .map(|node| {
                 node.end_wipe_consent();

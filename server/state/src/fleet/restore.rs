@@ -151,12 +151,16 @@ impl State {
             // What the node runs is unknown until it reports again.
             node.preflight.iter_mut().for_each(|report| report.generation = 0);
             // The disk may have been installed after the backup.
-            node.install.wipe = None;
+            node.install.wipe.clear();
             node.withdraw_jobs(|_| true, msg::job_fleet_restored(), self.now_ms);
         }
         // These removals cannot be undone, because the keys belonged to the old fleet.
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
         self.rollback = None;
+        // A fenced machine may have returned after the backup.
+        for machine in self.clusters.values_mut().flat_map(|cluster| cluster.machines.values_mut()) {
+            machine.fence.iter_mut().for_each(|fence| fence.ended = Some(msg::job_fleet_restored()));
+        }
         // Nodes may have joined after the backup.
         self.clusters.values_mut().for_each(|cluster| cluster.past_names.incomplete = true);
     }

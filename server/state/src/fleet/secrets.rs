@@ -36,6 +36,8 @@ pub enum SecretName {
     SnapshotFiles(ClusterId, u64),
     /// The key of the content hashes of a cluster's managed files.
     FileHashKey(ClusterId),
+    /// The credentials for the BMC of a node name.
+    Bmc(ClusterId, crate::NodeName),
 }
 
 impl fmt::Display for SecretName {
@@ -56,6 +58,7 @@ impl ToMessage for SecretName {
             Self::ManagedFiles(cluster, number) => msg::secret_managed_files(&number, &cluster),
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
             Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
+            Self::Bmc(cluster, name) => msg::secret_bmc(name, cluster),
             Self::FileHashKey(cluster) => msg::secret_file_hash_key(&cluster),
         }
     }
@@ -87,7 +90,10 @@ impl State {
             let files = cluster.configuration.generations();
             let files =
                 files.filter_map(move |it| Some((SecretName::ManagedFiles(id(), it.number), it.files.as_ref()?)));
-            keys.chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots)
+            let bmcs = cluster.machines.iter().filter_map(move |(name, machine)| {
+                Some((SecretName::Bmc(id(), name.clone()), &machine.bmc.as_ref()?.credentials))
+            });
+            keys.chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots).chain(bmcs)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -118,6 +124,9 @@ impl State {
             SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
             SecretName::FileHashKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.file_hash_key),
             SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
+            SecretName::Bmc(cluster, name) => {
+                Some(&mut self.clusters.get_mut(cluster)?.machines.get_mut(name)?.bmc.as_mut()?.credentials)
+            }
             SecretName::Addon(cluster, name) => {
                 let mut addons = self.clusters.get_mut(cluster)?.addons.iter_mut();
                 Some(&mut addons.find(|addon| addon.name == *name)?.content.secret)

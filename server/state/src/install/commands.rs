@@ -1,5 +1,7 @@
 //! State machine commands for the jobs that precede a join.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::claim;
 use serde::{Deserialize, Serialize};
 
@@ -54,17 +56,18 @@ impl AdvanceInstall {
     }
 }
 
-/// Records or cancels a user's consent that `install-os` destroys the data on one disk of a machine.
+/// Records or cancels a user's consent that `install-os` destroys the data on disks of a machine.
 ///
-/// The consent covers retries. It ends when the install succeeds, the node is removed, or the pool's
-/// OS image or disk selector changes.
+/// The consent covers retries. It ends when the install succeeds, the node is removed, or its
+/// OS image or selection of disks changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WipeDisk {
     /// The node.
     pub node: NodeId,
-    /// The disk's stable ID, from the node's facts. `None` cancels the consent.
-    pub disk: Option<String>,
+    /// The disks' stable IDs, from the node's facts. They replace an earlier consent, so an empty set
+    /// cancels it.
+    pub disks: BTreeSet<String>,
     /// The revision of the facts that the user reviewed. A cancellation ignores it.
     pub facts_revision: u64,
 }
@@ -72,23 +75,25 @@ pub struct WipeDisk {
 impl WipeDisk {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
-        if let Some(disk) = &self.disk {
+        for disk in &self.disks {
             self.check(state, node, disk)?;
         }
-        let Some(node) = state.nodes.get_mut(&self.node).filter(|node| node.install.wipe != self.disk) else {
+        let Some(node) = state.nodes.get_mut(&self.node).filter(|node| node.install.wipe != self.disks) else {
             return Ok(());
         };
         node.end_wipe_consent();
-        node.install.wipe.clone_from(&self.disk);
-        match &self.disk {
-            Some(disk) => state.node_event(true, Reason::JobSubmitted, msg::wipe_allowed(disk), &self.node),
-            None => state.node_event(false, Reason::JobCancelled, msg::wipe_cancelled(), &self.node),
+        node.install.wipe.clone_from(&self.disks);
+        for disk in &self.disks {
+            state.node_event(true, Reason::JobSubmitted, msg::wipe_allowed(disk), &self.node);
+        }
+        if self.disks.is_empty() {
+            state.node_event(false, Reason::JobCancelled, msg::wipe_cancelled(), &self.node);
         }
         state.refresh_node(&self.node);
         Ok(())
     }
 
-    fn check(&self, state: &State, node: &Node, disk: &str) -> Result<(), Refusal> {
+    pub(crate) fn check(&self, state: &State, node: &Node, disk: &str) -> Result<(), Refusal> {
         node.check_unlocked()?;
         let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
         let Some(place) = node.placement().filter(|_| node.has_verified_key()) else {
@@ -114,6 +119,7 @@ impl WipeDisk {
 
     /// Describes the consent or its cancellation on `node` for the audit log.
     pub(crate) fn describe(&self, node: &Message) -> Message {
-        self.disk.as_ref().map_or_else(|| msg::wipe_cancellation(node), |disk| msg::disk_of_node(disk, node))
+        let disks = Vec::from_iter(self.disks.iter().map(String::as_str)).join(",");
+        if self.disks.is_empty() { msg::wipe_cancellation(node) } else { msg::disk_of_node(&disks, node) }
     }
 }

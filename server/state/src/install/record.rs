@@ -1,5 +1,7 @@
 //! The records of what was installed on a machine, and of what may be destroyed for it.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Digest, NodeId, facts::Facts, is_default, message::Message};
@@ -8,9 +10,12 @@ use crate::{Digest, NodeId, facts::Facts, is_default, message::Message};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct NodeInstall {
-    /// The stable ID of the disk whose data a user has agreed to destroy, until the install succeeds.
+    /// The stable IDs of the disks whose data a user has agreed to destroy, until the install succeeds.
     #[serde(skip_serializing_if = "is_default")]
-    pub wipe: Option<String>,
+    pub wipe: BTreeSet<String>,
+    /// The stable IDs of the disks that held the root file system when the machine last ran from disk.
+    #[serde(skip_serializing_if = "is_default")]
+    pub disks: BTreeSet<String>,
     /// The kernel boot ID under which `install-os` was recorded as successful. If set, the machine
     /// boots from its disk.
     #[serde(skip_serializing_if = "is_default")]

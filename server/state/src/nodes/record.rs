@@ -276,6 +276,10 @@ pub struct Node {
     /// The labels and taints that Muster has set on the Node object.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub labelling: Labelling,
+    /// The earlier values of `labelling` that an etcd snapshot holds, oldest first. Each comes with the time
+    /// at which it was replaced, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub former_labellings: Vec<(u64, Labelling)>,
     /// When the node's settings and labels were last checked for configuration drift.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub drift: crate::record::NodeDrift,

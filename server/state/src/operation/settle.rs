@@ -62,10 +62,11 @@ impl State {
                 ended_ms: 0,
                 outcome: None,
                 patch: None,
+                machines: BTreeMap::new(),
             });
         }
         for id in nodes {
-            let name = self.nodes.get(&id).map(Node::label).unwrap_or_default();
+            let name = self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label);
             all[at].targets.insert(id, Target { name, since_ms: self.now_ms, is_urgent: false, outcome: None });
         }
         numbers.insert(all[at].number);
@@ -111,7 +112,7 @@ impl State {
             Some(nodes) => nodes.iter().filter_map(|id| operation.targets.get_key_value(id)).collect(),
             None => operation.targets.iter().collect(),
         };
-        targets.retain(|(_, target)| target.outcome.is_none());
+        targets.retain(|(_, target)| target.outcome.is_none() && !work.targets_names());
         let end = |(id, target): (&NodeId, &Target)| {
             let (name, outcome) = match self.target_node(operation, id, target) {
                 Some(node) => work.target_outcome(self, cluster, node, target).map(|it| (node.label(), it))?,
@@ -143,6 +144,7 @@ impl State {
         for operation in all.iter_mut().filter(|it| it.is_open() && ends(it)) {
             operation.targets.values_mut().for_each(|it| _ = it.outcome.get_or_insert_with(|| outcome.clone()));
             (operation.outcome, operation.ended_ms, operation.patch) = (Some(outcome.clone()), self.now_ms, None);
+            operation.machines.clear();
         }
         evict(all);
     }

@@ -120,7 +120,10 @@ impl StartRemoval {
         }
         let member = state.own_member(cluster, node)?.map(|watched| &watched.member.id);
         if is_off {
-            state.check_powered_off(cluster, node)?;
+            // The signs of life outlast a fence by up to a minute. The removal waits for them to end.
+            if !state.is_node_fenced(node) {
+                state.check_powered_off(cluster, node)?;
+            }
             if let Some(id) = member.filter(|_| !has_etcd_key(cluster)) {
                 return Err(msg::member_needs_etcdctl(id));
             }

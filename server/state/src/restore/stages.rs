@@ -250,6 +250,7 @@ impl State {
             self.open_restore_job(id, &node, JobKind::RestartKubelet);
         }
         self.delete_stale_nodes(id, stale);
+        self.revert_labellings(id, taken_ms);
         self.request_cordon_check(id, Restored::Cluster);
         // The snapshot's Leases name holders that no longer run, so nothing would replace evicted Pods yet.
         self.await_leases(id);

@@ -34,6 +34,7 @@ impl State {
             Command::ControlMaintenance(it) => cluster(&it.cluster),
             Command::AcceptEtcdData(it) => cluster(&it.cluster),
             Command::PinSnapshot(it) => cluster(&it.cluster),
+            Command::RequestPower(it) => cluster(&it.cluster) && !it.trusts_boot_network,
             Command::ReleaseLock(it) => cluster(&it.cluster),
             Command::CreateEnrolmentToken(it) => cluster(&it.cluster),
             Command::RevokeToken(it) => scope.includes_token(self, &it.id),

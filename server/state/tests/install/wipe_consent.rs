@@ -5,7 +5,7 @@ use muster_state::{
     command::{AdvanceInstall, RecordDisconnection, RecordRollback, Sweep},
     install::InstallAction,
     limits,
-    record::{Attachment, StreamEnd, VerifiedDeviceKey},
+    record::{Attachment, NamedNode, StreamEnd, VerifiedDeviceKey},
 };
 
 use super::*;
@@ -18,9 +18,9 @@ fn with_consent() -> (World, NodeId) {
     (world, node)
 }
 
-/// Returns the disk that the node's next job may wipe.
+/// Returns the disks that the node's next job may wipe.
 fn wiped(world: &mut World, node: &NodeId) -> String {
-    world.os_install(node).wipe
+    world.os_install(node).wipe.join(" ")
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn consent_is_audited_covers_retries_and_ends_with_the_install() {
     world.now_ms += 5_000;
     assert_eq!(wiped(&mut world, &node), DISK);
     world.end_install(&node, done(None));
-    assert_eq!(world.node(&node).install.wipe, None);
+    assert!(world.node(&node).install.wipe.is_empty());
 
     world.boot(&node, in_memory(9), "network-again");
     world.assert_install_fails(&node, "muster node retry w9");
@@ -79,18 +79,33 @@ fn worker_that_returns_with_its_device_key_keeps_the_consent_and_drops_the_key_o
 fn boot_from_disk_ends_the_job_and_the_consent_if_the_report_was_lost() {
     let (mut world, node) = with_consent();
     assert_eq!(wiped(&mut world, &node), DISK);
-    world.boot(&node, on_disk(9), "from-disk");
-    assert_eq!((world.node(&node).open_jobs().count(), &world.node(&node).install.wipe), (0, &None));
+    let mut facts = on_disk(9);
+    (facts.disks[0].has_root, facts.disks[1].in_use) = (true, true);
+    world.boot(&node, facts, "from-disk");
+    assert_eq!(world.node(&node).install.disks, [DISK.into()].into());
+    assert_eq!((world.node(&node).open_jobs().count(), world.node(&node).install.wipe.len()), (0, 0));
     assert!(world.state.boots_from_disk(&in_memory(9).macs[0], ""));
 }
 
 #[test]
 fn cancellation_or_a_changed_disk_selector_withdraws_the_consent_and_its_job_at_once() {
-    let cancel = |world: &mut World, node: &NodeId| world.done(WipeDisk { disk: None, ..world.wipe(node, DISK) });
+    let cancel = |world: &mut World, node: &NodeId| world.done(WipeDisk { disks: [].into(), ..world.wipe(node, DISK) });
     let select = |world: &mut World, _: &NodeId| {
         world.set_install(&Install { disk: DiskSelector { model: "*".into(), ..DiskSelector::default() }, ..os() });
     };
-    for end in [cancel as fn(&mut World, &NodeId), select] {
+    let mirror = |world: &mut World, _: &NodeId| world.set_install(&Install { mirror: true, ..os() });
+    let select_for_node = |world: &mut World, node: &NodeId| {
+        let (cluster, place) = (&world.state.clusters[&"c1".into()], world.node(node).placement().unwrap());
+        let disk = DiskSelector { serial: "S1".into(), ..DiskSelector::default() };
+        let named = NamedNode { disk: Box::new(disk.clone()), ..NamedNode::new(place.name.clone()) };
+        let mut spec = cluster.spec.clone();
+        spec.pools.iter_mut().find(|pool| pool.name == place.pool).unwrap().nodes.push(named);
+        world.done(UpdateCluster::new("c1".into(), cluster.revision, spec));
+        assert!(world.node(node).install.wipe.is_empty());
+        let planned = world.state.plan_install(world.node(node), world.now_ms).unwrap().action;
+        assert!(matches!(planned, InstallAction::Open(_, JobArgument::OsInstall(it)) if it.disk == disk));
+    };
+    for end in [cancel as fn(&mut World, &NodeId), select, mirror, select_for_node] {
         let (mut world, node) = with_consent();
         world.set_install(&Install { software: Some(SoftwareSource::Packages), ..os() });
         assert_eq!(wiped(&mut world, &node), DISK, "other settings do not affect the consent");
@@ -98,6 +113,18 @@ fn cancellation_or_a_changed_disk_selector_withdraws_the_consent_and_its_job_at_
         assert_eq!(world.node(&node).open_jobs().count(), 0);
         assert_eq!(wiped(&mut world, &node), "");
     }
+}
+
+#[test]
+fn consent_for_two_disks_needs_both_to_exist_and_replaces_the_earlier_one() {
+    let (mut world, node) = with_consent();
+    let both =
+        |world: &World, ids: [&str; 2]| WipeDisk { disks: ids.map(Into::into).into(), ..world.wipe(&node, DISK) };
+    assert!(world.apply(both(&world, ["naa.2", "naa.3"])).is_err());
+    world.done(both(&world, [DISK, "naa.2"]));
+    assert_eq!(wiped(&mut world, &node), "naa.1 naa.2");
+    world.done(world.wipe(&node, "naa.2"));
+    assert_eq!(wiped(&mut world, &node), "naa.2");
 }
 
 #[test]
@@ -123,7 +150,7 @@ fn consent_ends_with_a_removal_and_does_not_pass_to_another_pool_or_record() {
     let moved = world.done(Enrol { facts: in_memory(9), ..world::enrol(22, None) }).node;
     let (cluster, pool, name) = (Some("c1".into()), Some("queue".into()), Some(world::name("q1")));
     world.done(ApproveNode { cluster, pool, name, replace: true, ..world.approval(&moved) });
-    assert_eq!(world.node(&moved).install.wipe, None);
+    assert!(world.node(&moved).install.wipe.is_empty());
 }
 
 #[test]
@@ -148,7 +175,7 @@ fn proposed_install_needs_the_current_consent_and_disk_selector() {
     let (mut world, node) = with_consent();
     let plan = |world: &World| world.state.plan_install(world.node(&node), world.now_ms).unwrap();
     let wiping = plan(&world);
-    world.done(WipeDisk { disk: None, ..world.wipe(&node, DISK) });
+    world.done(WipeDisk { disks: [].into(), ..world.wipe(&node, DISK) });
     assert!(world.apply(wiping).is_err(), "the consent was cancelled");
 
     world.now_ms += 600_000;

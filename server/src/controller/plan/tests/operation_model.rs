@@ -11,13 +11,18 @@ mod cluster;
 mod invariants;
 mod leader;
 mod pairs;
+mod power;
 mod recovery;
 mod rules;
 mod user;
 
 use muster_cluster::condition::ConditionStatus;
 use muster_secrets::seal::{DataKey, Sealer};
-use muster_state::{NodeName, command::RemoveNode, record::Cluster};
+use muster_state::{
+    NodeName,
+    command::{PowerAction, RemoveNode},
+    record::Cluster,
+};
 use proptest::{prelude::*, test_runner::RngSeed};
 use std::sync::{Arc, LazyLock};
 
@@ -307,6 +312,35 @@ fn each_operation_has_its_effect() {
     assert!(reinstalled.machines[0].is_up() && reinstalled.is_etcd_member(0));
     let restored = after(&[Op::ChangeData, Op::Inject(0, Fault::PoweredOff), Op::RestoreCluster(0)]);
     assert_eq!((restored.data.uid, restored.healthy_members()), (0, 2));
+}
+
+#[test]
+fn power_operations_have_their_effects() {
+    let power = |at, action| Op::Power(at, action, Urgency::Normal);
+    let fenced = Model::after(&[Op::Inject(0, Fault::Disconnected), power(0, PowerAction::Fence), Op::Settle]);
+    assert!(fenced.machines[0].is_off() && fenced.world.state.is_node_fenced(fenced.node(0).unwrap()));
+    let cycled = run(&[power(0, PowerAction::Cycle), power(1, PowerAction::Cycle), Op::Settle]);
+    assert_eq!(cycled.members().filter(|it| it.boots == 1 && it.is_up()).count(), 2, "{}", cycled.describe());
+    let spare = [Op::Inject(SPARE_WORKER, Fault::PoweredOff), power(SPARE_WORKER, PowerAction::Provision)];
+    let grown = run(&[&spare[..], &[power(0, PowerAction::Reinstall), Op::Settle, Op::Settle]].concat());
+    assert!(grown.members().count() == MACHINES - 1 && grown.machines[0].boots > 0, "{}", grown.describe());
+    assert!(grown.is_etcd_member(0) && grown.world.etcd.len() == 3, "{}", grown.describe());
+}
+
+#[test]
+fn fence_spares_etcds_quorum_and_a_restore_waits_for_a_fenced_machine_that_runs() {
+    let fence = |at| Op::Power(at, PowerAction::Fence, Urgency::Now);
+    let model = Model::after(&[fence(0), fence(1), Op::Settle]);
+    assert!(model.has_quorum() && model.machines[..2].iter().any(Machine::is_off), "{}", model.describe());
+
+    let mut model = Model::after(&[Op::Snapshot, Op::Settle, fence(0), Op::Settle, Op::RestoreCluster(0)]);
+    model.machines[0].faults.clear();
+    model.run_op(Op::Settle);
+    model.assert_no_violation();
+    assert!(model.cluster().is_restoring(), "{}", model.describe());
+    model.run_ops(&[fence(0), Op::Settle, Op::Settle]);
+    model.assert_no_violation();
+    assert!(!model.cluster().is_restoring() && model.has_quorum(), "{}", model.describe());
 }
 
 #[test]

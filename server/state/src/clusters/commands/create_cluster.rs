@@ -114,6 +114,7 @@ impl CreateCluster {
             former_virtual_ips: std::collections::BTreeSet::new(),
             nodes_to_delete: std::collections::BTreeSet::new(),
             removed_members: Vec::new(),
+            machines: BTreeMap::new(),
             deleted_nodes: std::collections::BTreeMap::new(),
             restore: None,
             renewals: BTreeMap::new(),

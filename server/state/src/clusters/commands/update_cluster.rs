@@ -1,6 +1,6 @@
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::host::is_host_field;
+use muster_cluster::host::{is_host_field, network::placeholder};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
@@ -205,6 +205,7 @@ impl UpdateCluster {
         self.check_generations(state, cluster)?;
         state.check_virtual_ip_is_free(&self.spec)?;
         check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
+        check_node_addresses(state, cluster, &self.spec)?;
         for node in state.nodes_of(&self.id) {
             let Some(place) = node.placement() else { continue };
             match self.spec.pool(&place.pool) {
@@ -221,6 +222,42 @@ impl UpdateCluster {
         }
         Ok(())
     }
+}
+
+/// Checks that `new` leaves each joined node that has a `host.network` its address. The machines check
+/// the addresses that the network itself lists.
+fn check_node_addresses(state: &State, cluster: &Cluster, new: &ClusterSpec) -> Result<(), Refusal> {
+    let old: BTreeMap<_, _> = cluster.spec.named_nodes().map(|(_, node)| (&node.name, node)).collect();
+    let mut joined: BTreeMap<_, _> = state
+        .nodes_of(&cluster.id)
+        .filter(|node| node.has_joined())
+        .filter_map(|node| Some((&node.placement()?.name, node)))
+        .collect();
+    for (at, pool) in new.pools.iter().enumerate() {
+        for (index, entry) in pool.nodes.iter().enumerate() {
+            let (Some(node), was) = (joined.remove(&entry.name), old.get(&entry.name)) else { continue };
+            if entry.address.is_empty() || was.is_some_and(|was| was.address == entry.address) {
+                continue;
+            }
+            let reported = || node.facts.addresses.iter();
+            let is_lost = |own: &String| was.is_some_and(|was| was.has_address(own)) && !entry.has_address(own);
+            let is_changed = reported().any(is_lost) || !reported().any(|own| entry.has_address(own));
+            if is_changed && !new.network_of(pool, Some(entry)).is_null() {
+                let field = format!("spec.pools[{at}].nodes[{index}].address");
+                return Err(Refusal::invalid(&field, msg::node_address_immutable(&entry.name)));
+            }
+        }
+    }
+    // The nodes that are left have no entry.
+    for (at, pool) in
+        new.pools.iter().enumerate().filter(|(_, pool)| placeholder(&new.network_of(pool, None)).is_some())
+    {
+        if let Some((name, _)) = joined.iter().find(|(_, node)| node.placement().is_some_and(|it| it.pool == pool.name))
+        {
+            return Err(Refusal::invalid(&format!("spec.pools[{at}].nodes"), msg::node_address_missing(name)));
+        }
+    }
+    Ok(())
 }
 
 fn audit_rank(path: &str) -> usize {

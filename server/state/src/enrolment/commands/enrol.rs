@@ -280,6 +280,7 @@ impl Enrol {
             jobs: Vec::new(),
             job_kinds: JobKinds::default(),
             labelling: Labelling::default(),
+            former_labellings: Vec::new(),
             failure: None,
             failures: 0,
             bootstrap_token: None,

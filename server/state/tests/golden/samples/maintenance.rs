@@ -58,7 +58,8 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     };
     let (address, endpoint) = ([192, 0, 2, 100].into(), "k8s.prod:6443".into());
     let check_address = muster_state::command::CheckVirtualIp { cluster: "c1".into(), address, endpoint };
-    let wipe = muster_state::command::WipeDisk { node: "n1".into(), disk: Some("naa.5002".into()), facts_revision: 2 };
+    let wipe =
+        muster_state::command::WipeDisk { node: "n1".into(), disks: ["naa.5002".into()].into(), facts_revision: 2 };
     let os = muster_cluster::JobArgument::OsInstall(Box::default());
     let install = muster_state::install::InstallAction::Open(muster_state::record::JobKind::InstallOs, os);
     vec![

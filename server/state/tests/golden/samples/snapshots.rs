@@ -3,9 +3,10 @@
 use muster_state::{
     CommandEnvelope, Reply, SecretName,
     command::{
-        AcceptEtcdData, AdoptNode, ObserveEtcdData, RecordProbe, RecordSnapshotCopies, ReleaseSnapshot, ResealSecrets,
-        UpdateCluster,
+        AcceptEtcdData, AdoptNode, AdvancePower, ObserveEtcdData, PowerAction, PowerEvent, RecordProbe,
+        RecordSnapshotCopies, ReleaseSnapshot, RequestPower, ResealSecrets, SetBmc, UpdateCluster,
     },
+    power::record::{Bmc, SystemIdentity},
     record::{ClusterSpec, JobKind, RestoreStage},
     restore::RestoreAction,
 };
@@ -42,6 +43,17 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("ObserveEtcdData", plain(observed)),
         ("AcceptEtcdData", plain(AcceptEtcdData { cluster: "c1".into() })),
         ("RecordProbe", plain(RecordProbe { node: "01node".into(), id: 1, result: Err("forbidden".into()) })),
+        ("SetBmc", plain(SetBmc { cluster: world::c1(), name: world::name("w1"), bmc: Some(bmc()) })),
+        ("RequestPower", plain(RequestPower::new(world::c1(), [world::name("w1")].into(), PowerAction::Fence))),
+        (
+            "AdvancePower",
+            plain(AdvancePower {
+                cluster: world::c1(),
+                name: world::name("w1"),
+                position: None,
+                event: PowerEvent::Send,
+            }),
+        ),
     ]
 }
 
@@ -58,6 +70,9 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("ObserveEtcdData", Reply::ObserveEtcdData(())),
         ("AcceptEtcdData", Reply::AcceptEtcdData(())),
         ("RecordProbe", Reply::RecordProbe(())),
+        ("SetBmc", Reply::SetBmc(())),
+        ("RequestPower", Reply::RequestPower(())),
+        ("AdvancePower", Reply::AdvancePower(())),
     ]
 }
 
@@ -67,4 +82,10 @@ pub(super) fn add_to(world: &mut World) {
     world.done(record(1, 1_000));
     world.done(pin(1));
     world.done(begin(2));
+}
+
+fn bmc() -> Bmc {
+    let identity = SystemIdentity { serial: "S1".into(), ..SystemIdentity::default() };
+    let (address, system) = ("192.0.2.7:443".into(), "/redfish/v1/Systems/1".into());
+    Bmc { address, system, certificate: world::digest(1), identity, credentials: world::secret(1) }
 }

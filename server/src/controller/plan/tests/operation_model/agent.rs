@@ -75,7 +75,7 @@ impl Task {
 }
 
 impl Machine {
-    fn facts(&self) -> Facts {
+    pub(super) fn facts(&self) -> Facts {
         Facts {
             uuid: format!("u-{}", self.name),
             architecture: "x86_64".into(),
@@ -143,8 +143,9 @@ impl Model {
         let (id, is_connected) = (self.machines[at].id.clone(), self.machines[at].is_connected());
         let Some(node) = self.node(at) else { return };
         if !is_connected {
+            let stream = node.attached.unwrap_or(STREAM);
             if self.world.attached.remove(&id) {
-                self.propose(RecordDisconnection { node: id, stream: STREAM, how: StreamEnd::Silent });
+                self.propose(RecordDisconnection { node: id, stream, how: StreamEnd::Silent });
             }
             return;
         } else if !node.has_verified_key() {
@@ -154,7 +155,9 @@ impl Model {
         let (preflight, boot_id) =
             (machine.preflight(&self.cluster().spec.kubernetes.version, self.has_quorum()), machine.boots.to_string());
         if node.attached.is_none() || node.boot_id != boot_id || node.preflight.as_ref() != Some(&preflight) {
-            let hello = mk_hello(&id, machine.facts(), Some(STREAM));
+            // No stream outlives a boot.
+            let stream = Attachment { stream: STREAM.stream + u64::from(machine.boots), ..STREAM };
+            let hello = mk_hello(&id, machine.facts(), Some(stream));
             self.world.attached.insert(id);
             assert!(self.propose(RecordHello { preflight, boot_id, simulated: false, ..hello }));
         }

@@ -93,6 +93,8 @@ pub(super) struct NodeMemory {
     pub(super) patch: Option<Urgency>,
     pub(super) renewal: Option<Urgency>,
     pub(super) kubelet_restart: Option<Urgency>,
+    pub(super) power: Option<Urgency>,
+    pub(super) boots_from_network: bool,
     pub(super) is_skipped: bool,
     /// Whether a removal has passed the point of no return.
     is_leaving: bool,
@@ -169,6 +171,21 @@ impl Model {
     /// Checks the evictions from the Node `name`, whose drain has already begun.
     pub(super) fn check_eviction(&mut self, name: &str) {
         self.check_start(&[], waived_by(Some(Urgency::Now)), &format!("an eviction from {name}"));
+    }
+
+    /// Checks the cut of a running machine's power.
+    pub(super) fn check_power_off(&mut self, at: usize) {
+        let machine = &self.machines[at];
+        if !machine.is_up() || self.node(at).is_none() {
+            return;
+        }
+        let is_alone = (0..MACHINES).all(|it| it == at || !self.is_busy_control_plane(it));
+        let checks = match machine.is_control_plane {
+            true => vec![(Invariant::Exclusion, is_alone), (Invariant::Quorum, self.can_spare(at))],
+            false => Vec::new(),
+        };
+        let what = format!("the power-off of {}", machine.name);
+        self.check_start(&checks, waived_by(self.memory.nodes[at].power), &what);
     }
 
     fn watch_drain(&mut self, at: usize) {

@@ -49,6 +49,7 @@ impl Model {
             self.execute_batch(batch);
         }
         self.remove_members();
+        self.operate_bmcs();
         if self.world.api_is_up && self.cluster().is_connected() {
             self.reconcile();
             self.plan_automatically();

@@ -90,6 +90,7 @@ pub(super) enum Op {
     NetworkBoot(usize),
     /// Consents to the wipe of a machine's disk.
     Wipe(usize),
+    Power(usize, PowerAction, Urgency),
     Renew(Urgency),
     /// Ages the certificates of one control plane, or of all.
     Age(Option<usize>, Certificates),
@@ -143,6 +144,10 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
             vec![Op::Remove(at, Normal)],
             vec![Op::Remove(at, Now)],
             vec![Op::Inject(at, Fault::PoweredOff), Op::RemovePoweredOff(at)],
+            vec![Op::Power(at, PowerAction::Cycle, Normal)],
+            vec![Op::Power(at, PowerAction::Fence, Normal), Op::Tick(3), Op::Power(at, PowerAction::Unfence, Normal)],
+            vec![Op::Inject(at, Fault::PoweredOff), Op::Power(at, PowerAction::Fence, Normal)],
+            vec![Op::Power(at, PowerAction::Reinstall, Normal)],
             vec![Op::Uncordon(at)],
             vec![Op::Skip(at)],
             vec![Op::Retry(at)],
@@ -167,6 +172,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Move(worker)],
         vec![Op::Join(SPARE_CONTROL_PLANE)],
         vec![Op::NetworkBoot(SPARE_WORKER)],
+        vec![Op::Inject(SPARE_WORKER, Fault::PoweredOff), Op::Power(SPARE_WORKER, PowerAction::Provision, Normal)],
         vec![Op::NetworkBoot(control_plane), Op::Wipe(control_plane)],
         vec![Op::NetworkBoot(control_plane), Op::RemoveMember(control_plane), Op::Tick(1), Op::Wipe(control_plane)],
         vec![Op::EnableOsUpdates],
@@ -236,6 +242,7 @@ impl Model {
             Op::Join(at) => self.add_machine(at),
             Op::NetworkBoot(at) => self.boot_from_network(at),
             Op::Wipe(at) => self.consent_to_wipe(at),
+            Op::Power(at, action, urgency) => self.request_power(at, action, urgency),
             Op::Renew(urgency) => self.renew(urgency),
             Op::Age(only, certificates) => self.age(only, certificates),
             Op::ExpireKubelet(at) => self.machines[at].disk.kubelet_expired = self.machines[at].disk.has_joined,
@@ -295,7 +302,7 @@ impl Model {
 
     fn consent_to_wipe(&mut self, at: usize) {
         let (node, facts_revision) = (self.machines[at].id.clone(), self.node(at).map_or(0, |it| it.facts_revision));
-        self.propose(WipeDisk { node, disk: Some(DISK.into()), facts_revision });
+        self.propose(WipeDisk { node, disks: [DISK.into()].into(), facts_revision });
     }
 
     fn move_worker(&mut self, at: usize) {
@@ -381,7 +388,7 @@ impl Model {
     }
 
     /// Applies a user's command, and remembers it if Muster accepts it.
-    fn request(&mut self, command: impl Into<Command>, remember: impl FnOnce(&mut Memory)) {
+    pub(super) fn request(&mut self, command: impl Into<Command>, remember: impl FnOnce(&mut Memory)) {
         match self.world.state.apply_command(self.world.now_ms, command.into()) {
             Ok(_) => remember(&mut self.memory),
             Err(refusal) => self.last_refusal = refusal.to_string(),
@@ -471,7 +478,7 @@ impl Model {
             .for_each(|(_, it)| it.disk.certificates = certificates);
     }
 
-    fn inject(&mut self, at: usize, fault: Fault) {
+    pub(super) fn inject(&mut self, at: usize, fault: Fault) {
         let machine = &mut self.machines[at];
         machine.faults.insert(fault);
         if fault == Fault::PoweredOff {

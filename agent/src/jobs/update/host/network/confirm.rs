@@ -1,0 +1,196 @@
+//! Decides whether a network works. Each check opens a new connection, because an established one can
+//! outlive its route or its name server.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::Duration;
+
+use muster_cluster::Cause;
+use muster_cluster::host::network::{SECTIONS, devices, items};
+use serde_json::Value;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::links::Link;
+use crate::clients::api::{self, Request};
+use crate::host::Host;
+use crate::host::commands::{first_line, output};
+use crate::instruction::JobKind;
+use crate::jobs::failed;
+use crate::jobs::kubeadm::change_detection::kubelet_flag;
+use crate::jobs::update::Upgrade;
+use crate::jobs::virtual_ip::neighbour;
+use crate::report::JobResult;
+
+/// How long a new network may take to work. A switch port with spanning tree needs up to 50 seconds.
+const LINK_TIMEOUT: Duration = Duration::from_secs(60);
+/// The timeout for a new session. The agent may first try 4 servers that are down, each for 10 seconds.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long systemd-networkd may take to remove the previous addresses and routes.
+const SETTLE_TIME: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// An address that only the default route leads to. No packet is sent to it.
+const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));
+
+/// What worked before a change.
+pub(super) struct Baseline {
+    /// The cluster's endpoint, if it accepted a connection.
+    endpoint: Option<String>,
+    /// The addresses by which the cluster knows a joined node.
+    node_addresses: BTreeSet<IpAddr>,
+    /// The source address of the default route.
+    source: Option<IpAddr>,
+    /// Whether the kubelet takes that as the node's address.
+    follows_default_route: bool,
+    /// The default gateways that answered.
+    gateways: Vec<IpAddr>,
+}
+
+fn all_devices(settings: &Value) -> impl Iterator<Item = &Value> {
+    SECTIONS.into_iter().flat_map(move |section| devices(settings, section)).map(|(_, device)| device)
+}
+
+fn parse(value: &Value) -> Option<IpAddr> {
+    value.as_str()?.split('/').next()?.parse().ok()
+}
+
+fn static_addresses(settings: &Value) -> impl Iterator<Item = IpAddr> {
+    all_devices(settings).flat_map(|device| items(&device["addresses"])).filter_map(parse)
+}
+
+/// Returns the word after `key` in a line that `ip` has printed.
+fn word_after<'a>(line: &'a str, key: &str) -> Option<&'a str> {
+    line.split_whitespace().skip_while(|word| *word != key).nth(1)
+}
+
+async fn connect(endpoint: &str) -> Result<(), String> {
+    muster_dial::tcp(endpoint, CONNECT_TIMEOUT).await.map(drop).map_err(|error| error.to_string())
+}
+
+/// Checks that a route leads through `gateway`, and that it answers ARP or neighbour discovery.
+async fn check_gateway(host: &dyn Host, gateway: IpAddr) -> Result<(), String> {
+    let (family, source): (_, IpAddr) =
+        if gateway.is_ipv6() { ("-6", Ipv6Addr::UNSPECIFIED.into()) } else { ("-4", Ipv4Addr::UNSPECIFIED.into()) };
+    let route = first_line(host, "ip", &[family, "route", "show", "table", "all", "via", &gateway.to_string()]).await;
+    let interface = word_after(&route, "dev").ok_or_else(|| format!("the gateway {gateway} is on no link"))?;
+    let answer = neighbour(host, gateway, interface, source).await?;
+    answer.map(drop).ok_or_else(|| format!("the gateway {gateway} does not answer on {interface}"))
+}
+
+impl Baseline {
+    /// Returns an address of the node that the change from `old` to `new` is certain to remove.
+    pub(super) async fn address_removed_by(
+        &self,
+        host: &dyn Host,
+        old: &Value,
+        new: &Value,
+        links: &[Link],
+    ) -> Option<IpAddr> {
+        // Only a trial shows what DHCP, a router or the machine's own files assign.
+        if new.is_null() || all_devices(new).any(|device| device["dhcp4"] == true) {
+            return None;
+        }
+        for address in
+            self.node_addresses.iter().filter(|own| own.is_ipv4() && static_addresses(new).all(|it| it != **own))
+        {
+            let line = first_line(host, "ip", &["-oneline", "address", "show", "to", &address.to_string()]).await;
+            let holder = links.iter().find(|link| line.split_whitespace().nth(1) == Some(link.name.as_str()));
+            if holder.is_some_and(|link| link.is_in(new) || (link.is_in(old) && !link.kind.is_empty())) {
+                return Some(*address);
+            }
+        }
+        None
+    }
+
+    /// Checks everything but the session.
+    async fn check(&self, host: &dyn Host, settings: &Value) -> Result<(), String> {
+        if let Some(address) = self.node_addresses.iter().find(|it| !host.has_address(**it)) {
+            return Err(format!("the node loses {address}, and the address of a joined node cannot change"));
+        } else if let Some(address) = static_addresses(settings).find(|it| !host.has_address(*it)) {
+            return Err(format!("no interface gets the address {address}: see `networkctl status`"));
+        }
+        let routes = all_devices(settings).flat_map(|device| items(&device["routes"]));
+        for gateway in routes.filter_map(|route| parse(&route["via"])).collect::<BTreeSet<_>>() {
+            check_gateway(host, gateway).await?;
+        }
+        if let Some(source) =
+            self.source.filter(|it| self.follows_default_route && host.source_towards(ELSEWHERE) != Some(*it))
+        {
+            return Err(format!("no default route starts from {source}, so the node's address would change"));
+        }
+        let Some(endpoint) = &self.endpoint else { return Ok(()) };
+        connect(endpoint).await.map_err(|why| format!("the cluster's endpoint {endpoint} does not answer: {why}"))
+    }
+}
+
+impl Upgrade<'_> {
+    pub(super) async fn observe_network(&self, endpoint: &str) -> Baseline {
+        let (host, is_node) = (self.host, self.job.kind == JobKind::UpdateHost);
+        let (source, flag) = (host.source_towards(ELSEWHERE), kubelet_flag(host, "--node-ip").unwrap_or_default());
+        let mut node_addresses = BTreeSet::new();
+        if is_node {
+            node_addresses.extend(flag.split(',').filter_map(|it| it.parse::<IpAddr>().ok()));
+            let node = api::call(self.host, api::KUBELET, &Request::get_node(&self.job.node_name)).await;
+            match node.ok().flatten() {
+                Some(node) => {
+                    node_addresses.extend(items(&node["status"]["addresses"]).filter_map(|it| parse(&it["address"])))
+                }
+                None => node_addresses.extend(source.filter(|_| flag.is_empty())),
+            }
+            // A cloud provider also lists addresses of a NAT gateway.
+            node_addresses.retain(|it| !it.is_unspecified() && host.has_address(*it));
+        }
+        let mut gateways = Vec::new();
+        for route in output(host, "ip", &["-4", "route", "show", "default"]).await {
+            if let Some(gateway) = word_after(&route, "via").and_then(|it| it.parse().ok())
+                && check_gateway(host, gateway).await.is_ok()
+            {
+                gateways.push(gateway);
+            }
+        }
+        Baseline {
+            endpoint: connect(endpoint).await.ok().map(|()| endpoint.to_owned()),
+            follows_default_route: flag.is_empty() && source.is_some_and(|it| node_addresses.contains(&it)),
+            node_addresses,
+            source,
+            gateways,
+        }
+    }
+
+    /// Checks whether a server accepts a new session.
+    async fn opens_session(&self) -> Result<bool, JobResult> {
+        let opened = self.job.stop.run_until_cancelled(timeout(SESSION_TIMEOUT, self.reporter.reconnect())).await;
+        Ok(opened.ok_or(JobResult::Stopped)? == Ok(true))
+    }
+
+    /// Waits until the machine works with `settings` as it did `before`.
+    pub(super) async fn confirm_network(&self, settings: &Value, before: &Baseline) -> Result<(), JobResult> {
+        let (started_at, mut has_session) = (Instant::now(), false);
+        self.job.stop.run_until_cancelled(sleep(SETTLE_TIME)).await.ok_or(JobResult::Stopped)?;
+        // The checks run before and after the session, which may have used what remained of the previous network.
+        loop {
+            match before.check(self.host, settings).await {
+                Ok(()) if has_session => return Ok(()),
+                Ok(()) if self.opens_session().await? => has_session = true,
+                Ok(()) => return Err(failed(Cause::InvalidConfiguration, "no Muster server accepts a new session")),
+                Err(why) if started_at.elapsed() >= LINK_TIMEOUT => {
+                    return Err(failed(Cause::InvalidConfiguration, why));
+                }
+                Err(why) => self.pause(started_at, Duration::MAX, Cause::InvalidConfiguration, &why).await?,
+            }
+        }
+    }
+
+    /// Checks whether the machine, after a revert, reaches no server and also lacks an address or a gateway
+    /// that it had `before`. An outage of the servers alone is no reason for a reboot.
+    pub(super) async fn is_cut_off(&self, before: &Baseline) -> Result<bool, JobResult> {
+        // A switch may need as long again to forward the previous network.
+        if self.opens_session().await? || self.opens_session().await? {
+            return Ok(false);
+        }
+        let mut is_cut_off = before.node_addresses.iter().chain(&before.source).any(|it| !self.host.has_address(*it));
+        for gateway in &before.gateways {
+            is_cut_off |= check_gateway(self.host, *gateway).await.is_err();
+        }
+        Ok(is_cut_off)
+    }
+}

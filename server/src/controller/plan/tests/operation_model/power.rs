@@ -1,0 +1,90 @@
+//! The machines' BMCs, and the leader's work on them. It proposes the same commands as `crate::power`.
+
+use muster_state::{
+    command::{AdvancePower, Enrol, PowerAction, PowerEvent, RequestPower, SetBmc},
+    maintenance::record::Purpose,
+    power::{
+        Position,
+        record::{Bmc, PowerState, Step, SystemIdentity},
+    },
+    testing::mk_enrol,
+};
+
+use super::*;
+
+impl Model {
+    fn name_of(&self, at: usize) -> NodeName {
+        NodeName::parse(&self.machines[at].name).unwrap()
+    }
+
+    /// Binds a machine's BMC, and requests `action`.
+    pub(super) fn request_power(&mut self, at: usize, action: PowerAction, urgency: Urgency) {
+        let (cluster, name) = (self.world.cluster.clone(), self.name_of(at));
+        let identity = SystemIdentity { uuid: self.machines[at].facts().uuid, ..SystemIdentity::default() };
+        let (address, system) = (name.to_string(), String::new());
+        let bmc = Some(Bmc { address, system, certificate: Digest([0; 32]), identity, credentials: sealed() });
+        self.propose(SetBmc { cluster: cluster.clone(), name: name.clone(), bmc });
+        let (names, now) = ([name].into(), urgency == Urgency::Now);
+        let request = RequestPower { now, trusts_boot_network: true, ..RequestPower::new(cluster, names, action) };
+        self.request(request, |memory| {
+            memory.nodes[at].power = Some(urgency);
+            memory.nodes[at].requests.extend((action == PowerAction::Reinstall).then_some((Purpose::Remove, urgency)));
+        });
+    }
+
+    fn report_power(&mut self, at: usize, position: Option<Position>, event: PowerEvent) -> bool {
+        self.propose(AdvancePower { cluster: self.world.cluster.clone(), name: self.name_of(at), position, event })
+    }
+
+    /// Does one request for each machine.
+    pub(super) fn operate_bmcs(&mut self) {
+        for at in 0..MACHINES {
+            let (state, name, now_ms) = (&self.world.state, self.name_of(at), self.world.now_ms);
+            let approved = state.node_named(&self.world.cluster, &name).map(|node| node.id.clone());
+            let task = state.power_task(&self.world.cluster, &name);
+            let task = task.and_then(|it| Some((it.position(), it.step()?, state.needs_bmc(it, now_ms))));
+            let is_fenced = self.cluster().fence(&name).is_some_and(|it| it.ended.is_none());
+            approved.into_iter().for_each(|id| self.machines[at].id = id);
+            match task {
+                Some((position, step, true)) => self.send_to_bmc(at, position, step),
+                Some((position, step, _)) if step.uses_api() && self.world.api_is_up => {
+                    self.report_power(at, Some(position), PowerEvent::Done);
+                }
+                _ if is_fenced => {
+                    let state = if self.machines[at].is_off() { PowerState::Off } else { PowerState::On };
+                    self.report_power(at, None, PowerEvent::Read(state, now_ms));
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn send_to_bmc(&mut self, at: usize, position: Position, step: Step) {
+        let is_off = self.machines[at].is_off();
+        if is_off == (step.leaves_machine() == PowerState::Off) {
+            self.memory.nodes[at].boots_from_network |= step == Step::NetworkBoot;
+            self.report_power(at, Some(position), PowerEvent::Done);
+        } else if step == Step::NetworkBoot {
+            self.report_power(at, Some(position), PowerEvent::Failed("it is on".to_owned()));
+        } else if self.report_power(at, Some(position), PowerEvent::Send) {
+            if is_off {
+                self.power_on(at);
+            } else {
+                self.check_power_off(at);
+                self.inject(at, Fault::PoweredOff);
+            }
+            self.report_power(at, Some(position), PowerEvent::Answered);
+            self.observe();
+        }
+    }
+
+    fn power_on(&mut self, at: usize) {
+        self.machines[at].faults.remove(&Fault::PoweredOff);
+        if std::mem::take(&mut self.memory.nodes[at].boots_from_network) && self.node(at).is_none() {
+            self.memory.nodes[at] = Default::default();
+            self.machines[at].runs_from_memory = true;
+            let candidate = format!("booted-{}", self.next_serial());
+            self.propose(Enrol { facts: self.machines[at].facts(), ..mk_enrol(&candidate, None) });
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! Power control, fencing and provisioning through BMCs (docs/provisioning/power.md).
+//!
+//! An operation gives each machine a list of [`Step`]s. The leader's planner completes the steps that only
+//! wait for the records. Its BMC and Kubernetes controllers do the others, and report them. Machines are
+//! identified by their node name, because an inventory row has no node record before it boots.
+
+pub(crate) mod commands;
+mod fence;
+pub(crate) mod messages;
+pub(crate) mod operation;
+mod provision;
+pub mod record;
+pub(crate) mod request;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    ClusterId, NodeId, NodeName, State,
+    command::AdvancePower,
+    disruption::{Disruption, Override},
+    message::{Message, ToMessage, msg},
+    operation::Kind,
+    record::{Cluster, Node, Operation},
+};
+use record::{Bmc, MachineWork, PowerState, Step, SystemIdentity};
+
+/// How long a BMC may still receive a request after the leader has committed it, in milliseconds. The
+/// leader sends it within seconds, and the rest allows for the network and the BMC's own queue.
+pub const ACTION_TTL_MS: u64 = 30_000;
+/// How long the servers take to notice that an agent has lost its power, in milliseconds.
+const DISCONNECT_MS: u64 = 30_000;
+/// How long a machine that is said to be off may appear to run, in milliseconds. Kubernetes notices a silent
+/// kubelet after 50 s by default.
+const SILENCE_TIMEOUT_MS: u64 = 180_000;
+
+/// A change that the planner derives from the records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PowerMove {
+    /// The machine's current step is complete.
+    Complete,
+    /// The machine's work ends, for this reason.
+    Fail(Message),
+    /// This pending machine is approved, because a user trusts the boot network.
+    Approve(NodeId),
+    /// The new node may overwrite the disks of the node that is reinstalled.
+    ConsentToWipe,
+    /// The machine has shown this sign of life, so it is no longer fenced.
+    EndFence(Message),
+    /// The record of a fence that nothing needs any more is dropped.
+    DropFence,
+    /// The node that was approved without a user is locked, because this machine claims its row too.
+    LockClaimant(NodeId),
+    /// The time in which a second claimant is expected has passed.
+    DropClaim,
+    /// The last request to the BMC can have no further effect, so the node counts as it is observed again.
+    DropRequests,
+}
+
+/// The position of an operation's work on one machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Position {
+    /// The operation's number.
+    pub operation: u64,
+    /// The number of steps that are left. It identifies the current one.
+    pub steps_left: usize,
+}
+
+/// What the current step of a machine needs.
+enum Progress {
+    Due(PowerMove),
+    /// A request to the BMC.
+    Bmc,
+    Waiting(Message),
+}
+
+/// An operation's work on one machine.
+#[derive(Clone, Copy)]
+pub struct Task<'a> {
+    /// The machine's cluster.
+    pub cluster: &'a Cluster,
+    /// The operation.
+    pub operation: &'a Operation,
+    /// The machine's node name.
+    pub name: &'a NodeName,
+    /// The remaining work.
+    pub work: &'a MachineWork,
+}
+
+impl Task<'_> {
+    /// Returns the current step.
+    pub fn step(&self) -> Option<Step> {
+        self.work.steps.first().copied()
+    }
+
+    /// Returns the position that a report on the current step must name.
+    pub fn position(&self) -> Position {
+        Position { operation: self.operation.number, steps_left: self.work.steps.len() }
+    }
+}
+
+impl Cluster {
+    /// Returns the BMC that is bound to the node name.
+    pub fn bmc(&self, name: &NodeName) -> Option<&Bmc> {
+        self.machines.get(name)?.bmc.as_ref()
+    }
+}
+
+impl Node {
+    /// Checks whether the node's agent only appears to be connected, because its BMC was told to power it off.
+    pub(crate) fn is_switched_off(&self) -> bool {
+        self.attached.is_some() && self.attached == self.maintenance.switched_off
+    }
+}
+
+impl State {
+    /// Returns the unfinished work of the cluster's operations on machines. A machine has at most one task.
+    pub fn power_tasks<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = Task<'a>> {
+        self.open_operations(&cluster.id).flat_map(move |operation| {
+            operation.machines.iter().map(move |(name, work)| Task { cluster, operation, name, work })
+        })
+    }
+
+    /// Returns the unfinished work on one machine.
+    pub fn power_task<'a>(&'a self, cluster: &ClusterId, name: &NodeName) -> Option<Task<'a>> {
+        let cluster = self.clusters.get(cluster)?;
+        self.open_operations(&cluster.id).find_map(|operation| {
+            let (name, work) = operation.machines.get_key_value(name)?;
+            Some(Task { cluster, operation, name, work })
+        })
+    }
+
+    /// Returns the moves that are due for the cluster's machines.
+    pub fn plan_power(&self, cluster: &Cluster, now_ms: u64) -> Vec<AdvancePower> {
+        let command = |name: &NodeName, at, action| AdvancePower::planned(&cluster.id, name, at, action);
+        let of_records = cluster
+            .machines
+            .keys()
+            .filter_map(|name| self.record_move(cluster, name, now_ms).map(|action| command(name, None, action)));
+        let mut planned: Vec<AdvancePower> = of_records.collect();
+        for operation in self.open_operations(&cluster.id).filter(|it| !it.machines.is_empty()) {
+            let all = operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work });
+            // The moves of a plan are proposed concurrently. One start per plan keeps the rows in order.
+            let (queued, started): (Vec<Task<'_>>, Vec<Task<'_>>) = all.partition(provision::is_queued);
+            for task in started.into_iter().chain(queued.into_iter().take(1)) {
+                if let Progress::Due(action) = self.progress(task, now_ms) {
+                    planned.push(command(task.name, Some(task.position()), action));
+                }
+            }
+        }
+        planned
+    }
+
+    /// Returns the move that a machine's record needs, apart from any operation.
+    fn record_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
+        let is_over = cluster.machines.get(name)?.in_flight.is_some_and(|it| now_ms >= it.expires_ms + DISCONNECT_MS);
+        let of_fence = self.fence_move(cluster, name, now_ms);
+        of_fence.or_else(|| self.claim_move(cluster, name, now_ms)).or(is_over.then_some(PowerMove::DropRequests))
+    }
+
+    /// Checks whether the task's current step needs the machine's BMC now.
+    pub fn needs_bmc(&self, task: Task<'_>, now_ms: u64) -> bool {
+        task.step().is_some_and(Step::uses_bmc) && matches!(self.progress(task, now_ms), Progress::Bmc)
+    }
+
+    /// Describes what the task is doing.
+    pub fn power_status(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
+        let doing = match (self.progress(task, now_ms), task.step()?) {
+            (Progress::Due(_), _) => return None,
+            (Progress::Waiting(why), _) => why,
+            (Progress::Bmc, Step::Switch(state)) => msg::switching_power(&state),
+            (Progress::Bmc, _) => msg::selecting_network_boot(),
+        };
+        Some(if task.work.error.is_empty() { doing } else { msg::detail(&doing, &task.work.error) })
+    }
+
+    fn progress(&self, task: Task<'_>, now_ms: u64) -> Progress {
+        let complete = Progress::Due(PowerMove::Complete);
+        let Some(step) = task.step() else { return complete };
+        let Task { cluster, name, work, .. } = task;
+        if let Some(why) = step.uses_bmc().then(|| self.wrong_hardware(task)).flatten() {
+            return Progress::Due(PowerMove::Fail(why));
+        }
+        match step {
+            // A request that was sent is read back, whatever the policy says by then.
+            Step::Switch(_) if work.is_sent => Progress::Bmc,
+            Step::Switch(_) | Step::NetworkBoot => {
+                self.bmc_blocker(task, now_ms).map_or(Progress::Bmc, Progress::Waiting)
+            }
+            // A restore has dropped the fenced node's record, and may have given its name to another machine.
+            Step::AwaitSilence if cluster.fence(name).is_some_and(|it| !self.nodes.contains_key(&it.node)) => complete,
+            Step::AwaitSilence => match self.sign_of_life(cluster, name) {
+                Some(sign) if now_ms >= work.since_ms + SILENCE_TIMEOUT_MS => {
+                    Progress::Due(PowerMove::Fail(msg::machine_is_not_off(&sign)))
+                }
+                Some(sign) => Progress::Waiting(msg::machine_is_not_off(&sign)),
+                None if work.was_read_off => complete,
+                None => self.policy_blocker(task, now_ms).map_or(complete, Progress::Waiting),
+            },
+            Step::Taint if cluster.fence(name).is_none_or(|it| it.ended.is_some()) => {
+                Progress::Due(PowerMove::Fail(msg::fence_has_ended()))
+            }
+            // A restore may be needed to bring the API back, and it needs the fence first.
+            Step::Taint if !cluster.is_connected() || !self.is_fenced(cluster, name) => complete,
+            Step::Taint | Step::Untaint => Progress::Waiting(msg::changing_taint()),
+            Step::AwaitDetach => Progress::Waiting(msg::detaching_volumes()),
+            Step::AwaitSlot => provision::slot_progress(task),
+            Step::AwaitRemoval => self.removal_progress(task),
+            Step::AwaitMachine => self.enrolment_progress(task, now_ms),
+            Step::AwaitReady => self.join_progress(task),
+        }
+    }
+
+    /// Returns why the BMC must not be sent the request of the task's current step now.
+    fn bmc_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
+        let wanted = task.step()?.leaves_machine();
+        let in_flight = task.cluster.machines.get(task.name).and_then(|machine| machine.in_flight);
+        if let Some(other) = in_flight.filter(|it| it.state != wanted && it.count > 0 && now_ms < it.expires_ms) {
+            Some(msg::earlier_action_may_arrive(&other.state))
+        } else if task.step() == Some(Step::Switch(PowerState::Off)) {
+            self.policy_blocker(task, now_ms)
+        } else {
+            self.relies_on_off(task.cluster, task.name).then(msg::power_on_during_removal)
+        }
+    }
+
+    /// Returns why the disruption policy does not let the machine go down, if it serves its cluster.
+    fn policy_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
+        let Task { cluster, name, work, .. } = task;
+        let node = self.node_named(&cluster.id, name).filter(|node| !node.steps.is_empty())?;
+        let mut overrides = vec![if work.is_urgent { Override::Now } else { Override::Requested }];
+        // Without its API, Muster cannot tell a dead cluster from one that it cannot reach.
+        let is_down = (cluster.is_connected() || work.is_urgent) && self.sign_of_life(cluster, name).is_none();
+        overrides.extend(is_down.then_some(Override::Down));
+        self.blocker(node, Disruption::PowerOff, &overrides, now_ms).map(|it| it.to_message())
+    }
+
+    fn wrong_hardware(&self, Task { cluster, operation, name, .. }: Task<'_>) -> Option<Message> {
+        let Some(bmc) = cluster.bmc(name) else { return Some(msg::machine_has_no_bmc(name)) };
+        // A machine that is locked must not be able to stay on by reporting other hardware.
+        let is_distrusted = self.node_named(&cluster.id, name).is_some_and(|node| node.locked.is_some());
+        let is_other = self.is_hardware_of(cluster, name, &bmc.identity) == Some(false);
+        (is_other && !(is_distrusted && operation.kind == Kind::Power)).then(|| bmc.identity.mismatch(name))
+    }
+
+    /// Checks whether a BMC's system is the node `name`, or else the machine that the cluster file lists
+    /// under that name. Returns `None` if they have no kind of identifier in common.
+    pub fn is_hardware_of(&self, cluster: &Cluster, name: &NodeName, system: &SystemIdentity) -> Option<bool> {
+        match self.node_named(&cluster.id, name) {
+            Some(Node { facts, .. }) => system.is_machine(&facts.uuid, [&facts.serial, &facts.board_serial]),
+            None => {
+                let row = &cluster.spec.named_node(name)?.1.selector;
+                system.is_machine(&row.uuid, [&row.serial, &row.board_serial])
+            }
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! Decides whether a machine counts as fenced, and whether a removal or a restore may rely on that.
+
+use super::{PowerMove, SILENCE_TIMEOUT_MS, record::Fence};
+use crate::{
+    NodeName, State,
+    message::{Message, msg},
+    nodes::power::had_kubelet,
+    record::{Cluster, Node, RemovalStage},
+};
+
+/// The maximum age of the BMC's report of Off when a step that cannot be undone relies on it, in milliseconds.
+const READING_AGE_MAX_MS: u64 = 10_000;
+
+impl Cluster {
+    /// Returns the fence of the machine `name`, even if it has ended.
+    pub fn fence(&self, name: &NodeName) -> Option<&Fence> {
+        self.machines.get(name)?.fence.as_ref()
+    }
+}
+
+impl State {
+    /// Checks whether the machine `name` is fenced. A later node with that name is not.
+    pub fn is_fenced(&self, cluster: &Cluster, name: &NodeName) -> bool {
+        let is_own = |fence: &Fence| self.node_named(&cluster.id, name).is_none_or(|node| node.id == fence.node);
+        cluster.fence(name).is_some_and(|fence| fence.ended.is_none() && is_own(fence))
+    }
+
+    /// Checks whether the node's machine is fenced.
+    pub fn is_node_fenced(&self, node: &Node) -> bool {
+        let place = node.placement().and_then(|place| Some((self.clusters.get(&place.cluster)?, &place.name)));
+        place.is_some_and(|(cluster, name)| self.is_fenced(cluster, name))
+    }
+
+    /// Checks whether a removal or a restore still needs the fenced machine `name` to be off.
+    pub fn relies_on_off(&self, cluster: &Cluster, name: &NodeName) -> bool {
+        let Some(fence) = cluster.fence(name) else { return false };
+        let removal = self.nodes.get(&fence.node).and_then(|node| node.maintenance.removal.as_ref());
+        let restore = cluster.restore.as_ref().filter(|_| cluster.is_restoring());
+        removal.is_some_and(|it| it.powered_off && it.stage < RemovalStage::Delete)
+            || restore.is_some_and(|it| it.powered_off_names.contains(name))
+    }
+
+    /// Returns why the fence of the machine `name` does not prove that it is off now, if it has a fence.
+    pub(crate) fn why_not_off(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<Message> {
+        let fence = cluster.fence(name)?;
+        match (&fence.ended, fence.off_ms) {
+            (Some(why), _) => Some(msg::fence_needed_again(name, why)),
+            (None, Some(off_ms)) if now_ms > off_ms + READING_AGE_MAX_MS => Some(msg::reading_power_again(name)),
+            (None, _) => None,
+        }
+    }
+
+    pub(super) fn fence_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
+        let fence = cluster.fence(name)?;
+        match self.nodes.get(&fence.node).filter(|_| fence.ended.is_none()) {
+            Some(node) => self.sign_since_fence(cluster, name, node, now_ms).map(PowerMove::EndFence),
+            None => (!self.relies_on_off(cluster, name)).then_some(PowerMove::DropFence),
+        }
+    }
+
+    /// Returns the evidence that a fenced machine runs. What was observed before the fence lasts for a while.
+    fn sign_since_fence(&self, cluster: &Cluster, name: &NodeName, node: &Node, now_ms: u64) -> Option<Message> {
+        let fence = cluster.fence(name)?;
+        // The kubelet's last report may be recorded a moment after the fence.
+        let is_new = |at_ms: u64| at_ms > fence.since_ms + READING_AGE_MAX_MS;
+        if node.attached.is_some() && node.attached != fence.stream {
+            Some(msg::its_agent_is_connected())
+        } else if now_ms >= fence.since_ms + SILENCE_TIMEOUT_MS
+            || (had_kubelet(node) && node.api.as_ref().is_some_and(|seen| is_new(seen.at_ms)))
+        {
+            self.sign_of_life(cluster, name)
+        } else {
+            None
+        }
+    }
+}

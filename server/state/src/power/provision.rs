@@ -1,0 +1,133 @@
+//! Takes a machine from powered off to Ready.
+//!
+//! Any host on the boot network can report a row's identifiers, so a claimant is approved without a user
+//! only if an administrator has waived the approval, and only while it is the row's sole claimant.
+
+use super::{
+    PowerMove, Progress, Task,
+    record::{Provision, Step},
+};
+use crate::{
+    NodeName, Phase, State,
+    command::WipeDisk,
+    message::{Message, msg},
+    record::{Cluster, Node, Outcome},
+};
+
+/// How long after its power-on a machine can be approved without a user, in milliseconds. Large servers test
+/// their memory for 10 minutes.
+pub(super) const CLAIM_WINDOW_MS: u64 = 15 * 60_000;
+/// How long after its power-on a machine must have enrolled, in milliseconds.
+const BOOT_TIMEOUT_MS: u64 = 30 * 60_000;
+
+pub(super) fn is_queued(task: &Task<'_>) -> bool {
+    task.step() == Some(Step::AwaitSlot)
+}
+
+fn fail(why: Message) -> Progress {
+    Progress::Due(PowerMove::Fail(why))
+}
+
+/// A failed machine keeps its place, so that a fault of the boot network does not power on the whole site.
+pub(super) fn slot_progress(Task { operation, work, .. }: Task<'_>) -> Progress {
+    let size = work.provision.as_ref().map_or(1, |it| it.batch_size as usize);
+    let failed = operation.targets.values().filter(|it| matches!(it.outcome, Some(Outcome::Failed(_)))).count();
+    let steps = operation.machines.values().filter_map(|other| other.steps.first());
+    let booting = steps.filter(|step| !matches!(step, Step::AwaitSlot | Step::AwaitReady)).count();
+    if failed >= size {
+        fail(msg::batch_has_failed())
+    } else if failed + booting < size {
+        Progress::Due(PowerMove::Complete)
+    } else {
+        Progress::Waiting(msg::batch_is_full(&size))
+    }
+}
+
+impl State {
+    /// Returns the pending machines that report the hardware of the row `name`.
+    pub(super) fn claimants<'a>(&'a self, cluster: &'a Cluster, name: &'a NodeName) -> Vec<&'a Node> {
+        let row = cluster.spec.named_node(name).map(|(_, row)| &row.selector).filter(|it| !it.is_empty());
+        let system = cluster.bmc(name).map(|bmc| &bmc.identity);
+        let claims = |Node { facts, .. }: &&Node| {
+            let is_system = system.and_then(|it| it.is_machine(&facts.uuid, [&facts.serial, &facts.board_serial]));
+            is_system.unwrap_or_else(|| row.is_some_and(|row| facts.fit(row)))
+        };
+        self.pending_machines().filter(claims).collect()
+    }
+
+    pub(super) fn removal_progress(&self, task: Task<'_>) -> Progress {
+        let former = task.work.provision.as_ref().and_then(|it| it.former.as_ref());
+        match former.and_then(|id| self.nodes.get(id)) {
+            Some(node) if node.maintenance.removal.is_none() => fail(msg::removal_cancelled()),
+            Some(node) => Progress::Waiting(match &node.maintenance.failure {
+                Some(why) => msg::detail(&msg::node_is_being_removed(), why),
+                None => self.removal_wait(node).unwrap_or_else(msg::node_is_being_removed),
+            }),
+            // A record that was only forgotten belongs to a machine that still runs, and may be an etcd member.
+            None if former.and_then(|id| self.removed_nodes.get(id)).is_none_or(|it| it.record.is_some()) => {
+                fail(msg::target_gone())
+            }
+            None => Progress::Due(PowerMove::Complete),
+        }
+    }
+
+    pub(super) fn enrolment_progress(&self, task: Task<'_>, now_ms: u64) -> Progress {
+        let Task { cluster, name, work, .. } = task;
+        let Some(Provision { trusts_boot_network, off_ms, former, .. }) = &work.provision else {
+            return Progress::Due(PowerMove::Complete);
+        };
+        if self.node_named(&cluster.id, name).is_some() {
+            return Progress::Due(PowerMove::Complete);
+        }
+        let is_trusted = *trusts_boot_network && now_ms < off_ms + CLAIM_WINDOW_MS;
+        match self.claimants(cluster, name)[..] {
+            [] if now_ms >= off_ms + BOOT_TIMEOUT_MS => fail(msg::machine_did_not_enrol()),
+            [] => Progress::Waiting(msg::machine_is_booting()),
+            [only] if former.is_some() && !only.facts.runs_from_memory => fail(msg::reinstall_booted_from_disk()),
+            [only] if is_trusted && only.created_ms < *off_ms => fail(msg::claimant_before_power_on(&only.id)),
+            [only] if is_trusted => Progress::Due(PowerMove::Approve(only.id.clone())),
+            [first, second, ..] if *trusts_boot_network => fail(msg::row_has_two_claimants(&first.id, &second.id)),
+            _ => Progress::Due(PowerMove::Complete),
+        }
+    }
+
+    pub(super) fn join_progress(&self, task: Task<'_>) -> Progress {
+        let Task { cluster, name, work, .. } = task;
+        let Some(node) = self.node_named(&cluster.id, name) else {
+            let pool = work.provision.as_ref().map(|it| it.pool.as_str());
+            return Progress::Waiting(msg::machine_awaits_approval(&pool, name));
+        };
+        let has_stopped = node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0);
+        let is_from_disk = work.provision.as_ref().is_some_and(|it| it.former.is_some())
+            && !node.facts.runs_from_memory
+            && node.install.os_boot_id.is_none();
+        if node.locked.is_some() || has_stopped {
+            fail(node.message.clone())
+        } else if is_from_disk {
+            fail(msg::reinstall_booted_from_disk())
+        } else if node.phase == Phase::Ready {
+            Progress::Due(PowerMove::Complete)
+        } else if self.reinstall_consent(task).is_some() {
+            Progress::Due(PowerMove::ConsentToWipe)
+        } else {
+            Progress::Waiting(node.message.clone())
+        }
+    }
+
+    /// Returns the consent to overwrite the former node's system, if the new node may be given it now.
+    pub(super) fn reinstall_consent(&self, Task { cluster, name, work, .. }: Task<'_>) -> Option<WipeDisk> {
+        let (node, former) = self.node_named(&cluster.id, name).zip(work.provision.as_ref())?;
+        let disks = former.disks.iter().filter(|id| node.facts.disks.iter().any(|disk| disk.id == **id)).cloned();
+        let consent = WipeDisk { node: node.id.clone(), disks: disks.collect(), facts_revision: node.facts_revision };
+        let is_accepted = consent.disks.iter().all(|disk| consent.check(self, node, disk).is_ok());
+        (is_accepted && !consent.disks.is_empty()).then_some(consent)
+    }
+
+    pub(super) fn claim_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
+        let claim = cluster.machines.get(name)?.claim.as_ref()?;
+        if now_ms >= claim.until_ms || !self.nodes.contains_key(&claim.node) {
+            return Some(PowerMove::DropClaim);
+        }
+        self.claimants(cluster, name).first().map(|second| PowerMove::LockClaimant(second.id.clone()))
+    }
+}

@@ -1,0 +1,48 @@
+# shellcheck shell=bash
+# Sourced after lab.sh by the tests that give machines BMCs. Requires `tests/prepare.sh bmc`.
+#
+# One sushy-tools emulator at 192.0.2.1:8443 has a system for each machine. For each change of a system's power, it runs the program
+# $WORK/bmc/NAME with `on` or `off` and the boot device (Pxe or Hdd). The BMC reports Off only after that program has ended.
+BMC_PYTHON=${BMC_PYTHON:-$TOP/target/sushy/bin}
+
+# Adds a system that is off, and its row to $WORK/bmcs.csv. Standard input is the body of its program, a shell script.
+add_bmc() { # NAME UUID
+  mkdir -p "$WORK/bmc"
+  { echo '#!/bin/bash'; cat; } >"$WORK/bmc/$1"
+  chmod +x "$WORK/bmc/$1"
+  echo "{'uuid': '$2', 'name': '$1', 'power_state': 'Off', 'external_notifier': True, 'nics': []}," >>"$WORK/bmc/systems"
+  [ -e "$WORK/bmcs.csv" ] || echo name,bmc >"$WORK/bmcs.csv"
+  echo "$1,https://192.0.2.1:8443/redfish/v1/Systems/$2" >>"$WORK/bmcs.csv"
+}
+
+# Gives a running lab machine a UUID, a BMC and an agent without a token, and powers it off.
+add_container_bmc() { # NAME UUID
+  node exec "$1" sh -c "mkdir /etc/lab-dmi && echo $2 >/etc/lab-dmi/product_uuid"
+  printf 'server = ["%s"]\nca_hash = "%s"\n' "$SERVER_ADDRESS:9443" "$(root_pin)" | node exec "$1" install -D -m 644 /dev/stdin /etc/muster/agent.toml
+  agent_arguments "$1" run --dmi-dir /etc/lab-dmi
+  node exec "$1" sh -c 'systemctl enable --quiet muster-agent && sync -f /'
+  node off "$1"
+  add_bmc "$1" "$2" <<<"exec $HERE/node.sh \"\$1\" $1"
+}
+
+# Starts the BMCs, lets the server reach them, and binds them. The cluster file must list their machines.
+start_bmcs() {
+  local directory=$WORK/bmc
+  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=bmc -addext subjectAltName=DNS:bmc -keyout "$directory/key" -out "$directory/crt" 2>/dev/null
+  openssl rand -hex 16 | tee -a "$WORK/tokens.txt" >"$directory/password"
+  "$BMC_PYTHON/python" -c 'import bcrypt, sys; print("muster:" + bcrypt.hashpw(sys.stdin.buffer.read().strip(), bcrypt.gensalt(4)).decode())' \
+    <"$directory/password" >"$directory/users"
+  cat >"$directory/settings" <<END
+SUSHY_EMULATOR_AUTH_FILE = '$directory/users'
+SUSHY_EMULATOR_STATE_DIR = '$directory/state'
+SUSHY_EMULATOR_FAKE_SYSTEMS = [$(<"$directory/systems")]
+EXTERNAL_NOTIFICATION_URL = 'http://127.0.0.1:8444'
+END
+  background "$HERE/power-switch.py" "$directory" >"$WORK/power-switch.log" 2>&1
+  background "$BMC_PYTHON/sushy-emulator" --fake --config "$directory/settings" --interface 192.0.2.1 --port 8443 \
+    --ssl-certificate "$directory/crt" --ssl-key "$directory/key" >"$WORK/sushy.log" 2>&1
+  printf '[bmc]\nnetworks = ["192.0.2.1/32"]\n' | node exec s1 sh -c 'cat >>/etc/muster/server.toml && systemctl restart muster'
+  retry 60 in_lab curl -skf https://192.0.2.1:8443/redfish/v1/
+  retry 60 muster get clusters
+  muster node bmc import "$WORK/bmcs.csv" --username muster --password-file "$directory/password" --yes
+}

@@ -1,0 +1,151 @@
+#!/bin/bash
+# host-network.sh [SECTION…]: gives 2 workers their network with netplan and systemd-networkd, and rolls out wrong ones. Requires root.
+#
+# n3 boots with another address, and gets its own from the cluster file. The lab's kernel has no bonds or VLANs: real-rack.sh tests those.
+#
+#   same-link   a wrong gateway stops at the first worker, although the server is on its link
+#   router      so does a gateway that answers but forwards nothing, with the server behind a router
+#   interrupted a power cut, a crash of the agent and its end each revert an unconfirmed network
+#   change      routes, DNS servers and the MTU reach both workers, survive a power cut, and are removed; an edit is drift
+#   address     a joined node's address cannot change
+set -euo pipefail
+SECTIONS=(same-link router interrupted change address)
+# shellcheck source=tests/lab/sections.sh
+. "$(dirname "$0")/sections.sh"
+# shellcheck source=tests/lab/lab.sh
+. "$(dirname "$0")/lab.sh"
+# shellcheck source=tests/lab/prepare/debian.sh
+. "$HERE/prepare/debian.sh"
+
+PORT='.pools[1].host.network.ethernets.eth0'
+
+install_netplan() { # NODE
+  tar -C "$WORK/netplan" -c . | node exec "$1" sh -c 'mkdir /run/debs && tar -C /run/debs -x && dpkg --install --force-depends-version /run/debs/*.deb &&
+    ln -sf ../run/systemd/resolve/resolv.conf /etc/resolv.conf && systemctl start systemd-resolved && sync' >>"$WORK/dpkg.log" 2>&1
+}
+write_cluster() {
+  jq -n --arg version "$KUBERNETES" '
+    def nodes: map({ name: "n\(.)", address: "192.0.2.1\(.)" });
+    { apiVersion: "muster/v1", kind: "Cluster", metadata: { name: "lab" }, spec: {
+      kubernetes: { $version, endpoint: "192.0.2.11:6443" }, admission: "bound",
+      addons: [{ name: "network-plugin", files: ["network-plugin.yaml"] }],
+      pools: [{ name: "cp", role: "control-plane", nodes: [1] | nodes },
+        { name: "worker", role: "worker", maxUnavailable: 2, nodes: [2, 3] | nodes, host: { network: { ethernets: { eth0: {
+          addresses: ["{address}/24"], routes: [{ to: "default", via: "192.0.2.1" }], nameservers: { addresses: ["192.0.2.1"] } } } } } }] } }' >"$WORK/cluster.yaml"
+}
+edit() { jq ".spec |= ($1)" "$WORK/cluster.yaml" >"$WORK/edited.yaml" && mv "$WORK/edited.yaml" "$WORK/cluster.yaml"; } # FILTER
+roll_out() { muster cluster apply -f "$WORK/cluster.yaml" --yes --wait "$@"; }                                          # [ARGUMENT…]
+revert() { cp "$WORK/before-section.yaml" "$WORK/cluster.yaml"; roll_out --overwrite-drift >/dev/null; }
+gateway() { node exec "$1" ip -4 route show default | cut -d' ' -f3 | xargs; } # NODE
+# Prints a node's addresses, gateways and MTU.
+network() { echo "$(node exec "$1" ip -4 -brief address show eth0 | xargs | cut -d' ' -f3-) $(gateway "$1") $(node exec "$1" cat /sys/class/net/eth0/mtu)"; } # NODE
+networks() { echo "$(network n2), $(network n3)"; }
+boot_ids() { node exec n2 cat /proc/sys/kernel/random/boot_id; node exec n3 cat /proc/sys/kernel/random/boot_id; }
+trying() { local name; for name in n2 n3; do [ "$(gateway "$name")" != "$1" ] || echo "$name"; done | grep .; } # GATEWAY
+
+# Checks that a wrong gateway reaches one worker, which returns to its network without a reboot.
+check_reverts() { # GATEWAY PATTERN
+  local before boots start=$SECONDS watcher
+  before=$(networks) boots=$(boot_ids)
+  while sleep 1; do trying "$1" || true; done >"$WORK/tried" &
+  watcher=$!
+  edit "$PORT |= (.routes[0].via = \"$1\" | .mtu = 1400)"
+  check_fails "the rollout stops" roll_out
+  kill "$watcher"
+  check_output "$2" 'has its previous settings'
+  check "it took $((SECONDS - start)) s, less than 3 minutes" "$((SECONDS - start < 180))" 1
+  check "only one worker has had the gateway" "$(sort -u "$WORK/tried" | wc -l)" 1
+  check "both have their previous network" "$(networks)" "$before"
+  check "neither has rebooted" "$(boot_ids)" "$boots"
+  wait_for_ready_nodes 3
+}
+
+test_change() {
+  local file=/usr/local/lib/systemd/network/05-muster-eth0.network
+  changed() { echo "$(network "$1") $(count 198.51.100.0 node exec "$1" ip route) $(count corp.test node exec "$1" cat /etc/resolv.conf)"; }
+  edit "$PORT"' |= (.mtu = 1400 | .routes += [{ to: "198.51.100.0/24", via: "192.0.2.1" }] | .nameservers.search = ["corp.test"])'
+  check_succeeds "the change is rolled out" roll_out
+  check "n2 has the MTU, the route and the domain" "$(changed n2)" "192.0.2.12/24 192.0.2.1 1400 1 1"
+  node off n3; node on n3
+  check_eventually 30 "so has n3, after a power cut" "192.0.2.13/24 192.0.2.1 1400 1 1" changed n3
+  check_succeeds "the cluster is healthy" wait_until_healthy 180
+  node exec n2 sh -c "echo '# mine' >>$file"
+  check_eventually 60 "an edit is reported" yes describe_matches n2 'eth0.network was edited'
+  revert
+  check "the change and the edit are removed" "$(changed n2) $(count mine node exec n2 cat "$file")" "192.0.2.12/24 192.0.2.1 1500 0 0 0"
+}
+
+test_address() {
+  edit '.pools[1].nodes[0].address = "192.0.2.52"'
+  capture roll_out
+  check_output 'pools\[1\]\.nodes\[0\]\.address: n2 has joined with another address'
+  edit '.pools[1].nodes[0] |= (.address = "192.0.2.12" | .host.network.ethernets.eth0.addresses = ["192.0.2.52/24"])'
+  check_fails "the machine refuses a network without its address" roll_out
+  check_output 'the network lacks 192.0.2.12'
+  revert
+}
+
+test_same-link() {
+  check_reverts 192.0.2.99 'the gateway 192.0.2.99 does not answer'
+  revert
+}
+
+test_router() {
+  # The workers' subnet becomes 192.0.2.8/29, with the router 192.0.2.9 and a host at 192.0.2.10.
+  local host
+  in_lab sh -c 'ip address add 192.0.2.9/32 dev br0 && sysctl -q net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.br0.send_redirects=0'
+  background unshare --net sleep 900
+  host=${BACKGROUND[-1]}
+  retry 10 grep -x sleep "/proc/$host/comm"
+  in_lab ip link add to-host up master br0 type veth peer name eth0 netns "$host"
+  nsenter --net --target "$host" sh -c 'sysctl -q net.ipv4.ip_forward=0 && ip address add 192.0.2.10/24 dev eth0 && ip link set eth0 up'
+  node exec s1 ip route add 192.0.2.12/31 via 192.0.2.1
+  edit "$PORT"' |= (.addresses = ["{address}/29"] | .routes[0].via = "192.0.2.9")'
+  check_succeeds "the workers move behind the router" roll_out
+  check "n2 reaches the server through it" "$(node exec n2 ip route get "$SERVER_ADDRESS" | grep -o 'via [0-9.]*')" "via 192.0.2.9"
+  check_reverts 192.0.2.10 'no Muster server accepts a new session'
+  kill "$host"
+  revert
+}
+
+# Rolls out a wrong gateway, and runs FUNCTION for the worker that tries it.
+check_interrupted() { # DESCRIPTION SECONDS FUNCTION
+  local before name rollout
+  before=$(networks)
+  edit "$PORT.routes[0].via = \"192.0.2.99\""
+  roll_out >"$WORK/rollout" 2>&1 & rollout=$!
+  require 90 "a worker tries the gateway" trying 192.0.2.99
+  name=$(trying 192.0.2.99)
+  "$3" "$name"
+  check_eventually "$2" "$1" "$before" networks
+  node exec "$name" systemctl start muster-agent
+  check_fails "the rollout stops" wait "$rollout"
+  capture cat "$WORK/rollout"
+  check_output 'restarted before the new network was confirmed'
+  revert
+}
+test_interrupted() {
+  cut_power() { node off "$1"; node on "$1"; }
+  crash() { node exec "$1" systemctl kill --signal KILL muster-agent; }
+  end() { crash "$1"; node exec "$1" systemctl stop muster-agent; }
+  check_interrupted "a power cut reverts the network" 10 cut_power
+  check_interrupted "a restarted agent reverts it" 30 crash
+  check_interrupted "without an agent, a timer reverts it" 200 end
+}
+
+section "the workers get their network before they join"
+download_from_debian "$WORK/netplan" "$RELEASE" netplan-generator libnetplan1 libyaml-0-2 systemd-resolved >"$WORK/download.log" 2>&1
+machine n3 192.0.2.53
+machines n1 n2
+for_each install_netplan n2 n3
+serve
+write_cluster
+muster cluster apply -f "$WORK/cluster.yaml" >"$WORK/apply.txt"
+for name in n1 n2 n3; do save_agent_command "$name" <"$WORK/apply.txt"; done
+agents n1 n2 n3
+muster wait cluster/lab --for control-planes=1,workers=2 --timeout 6m
+check "each worker has the address of its entry" "$(networks)" "192.0.2.12/24 192.0.2.1 1500, 192.0.2.13/24 192.0.2.1 1500"
+check "so has the Node n3" "$(kubectl get node n3 -o 'jsonpath={.status.addresses[0].address}')" 192.0.2.13
+check "systemd-networkd can read its files" "$(node exec n3 stat -c %a /usr/local/lib/systemd{,/network} | xargs)" "755 755"
+run_sections revert
+verify_cluster 1 2
