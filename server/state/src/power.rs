@@ -107,7 +107,7 @@ impl Cluster {
 }
 
 impl Node {
-    /// Checks whether the node's agent only appears to be connected, because its BMC was told to power it off.
+    /// Checks whether the node's agent only appears to be connected, because its BMC was sent a power-off request.
     pub(crate) fn is_switched_off(&self) -> bool {
         self.attached.is_some() && self.attached == self.maintenance.switched_off
     }

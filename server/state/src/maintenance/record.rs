@@ -342,7 +342,7 @@ pub struct NodeMaintenance {
     /// The machine's removal from its cluster, if a user has requested it.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub removal: Option<Box<crate::record::Removal>>,
-    /// The agent's stream when its BMC was last told to cut the power. The servers notice its end only later.
+    /// The agent's stream at the last power-off request to its BMC. The servers notice its end only later.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub switched_off: Option<crate::record::Attachment>,
 }
