@@ -81,6 +81,8 @@ enum Event {
     KubeletDown(Option<Finding>),
     /// The last preflight report no longer describes the operating system.
     HostChanged,
+    /// The IDs of the disks that now hold the root file system.
+    RootDisks(Vec<String>),
     /// The static Pods that have failed a readiness check.
     Unready(Vec<String>),
     Renewed(Result<Identity, String>),
@@ -410,6 +412,7 @@ impl Session {
             Event::Unready(failed) => self.on_readiness(failed),
             Event::VirtualIps(statuses) => self.on_virtual_ips(statuses),
             Event::HostChanged => self.spawn_preflight(),
+            Event::RootDisks(ids) => self.on_root_disks(&ids),
             Event::KubeletDown(down) => self.on_kubelet(down),
             // An installation has begun since the request. The old key stays valid until the new one is used.
             Event::Renewed(Ok(_)) if !self.may_rotate_key() => self.clocks.renew.mark_failed(),

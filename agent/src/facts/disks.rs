@@ -33,13 +33,18 @@ pub(crate) fn read(root: &Path) -> Vec<Disk> {
 }
 
 /// Returns as many of `disks` as fit into half of the size limit of a machine's facts.
-pub(super) fn bounded(disks: Vec<Disk>) -> Vec<Disk> {
+pub(crate) fn bounded(disks: Vec<Disk>) -> Vec<Disk> {
     let mut bytes = 0;
     let fits = |disk: &Disk| {
         bytes += serde_json::to_vec(disk).unwrap_or_default().len() as u64;
         bytes <= FACTS_MAX / 2
     };
     disks.into_iter().take(LIST_MAX).take_while(fits).collect()
+}
+
+/// Returns the IDs of the `disks` that hold the root file system.
+pub(crate) fn root_ids(disks: &[Disk]) -> Vec<String> {
+    disks.iter().filter(|disk| disk.has_root).map(|disk| disk.id.clone()).collect()
 }
 
 fn disk(root: &Path, dir: &Path, users: &str) -> Option<Disk> {

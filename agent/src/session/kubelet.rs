@@ -6,7 +6,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Event, Session};
+use crate::facts::disks;
 use crate::preflight::{Finding, KUBELET_DOWN, Preflight};
+use crate::settings::FactSource;
 
 /// The minimum interval between checks of the kubelet, the Kubernetes binaries and kubeadm's files.
 /// It is slightly shorter than an idle agent's 5-second tick, so that every tick runs a check.
@@ -69,6 +71,22 @@ impl Session {
                 drop(events.send(Event::HostChanged).await);
             }
         });
+        if let FactSource::Machine(sources) = &self.agent.settings.facts {
+            let (root, events) = (sources.root.clone(), self.events.0.clone());
+            // A failing disk may be slow to return its serial number.
+            tokio::task::spawn_blocking(move || {
+                drop(events.try_send(Event::RootDisks(disks::root_ids(&disks::bounded(disks::read(&root))))));
+            });
+        }
+    }
+
+    /// Reconnects if a disk has joined or left the mirror, because only a new stream reports the disks.
+    /// A reinstall wipes those that were last reported to hold the root file system.
+    pub(super) fn on_root_disks(&mut self, ids: &[String]) {
+        if let Some(link) = self.link.as_mut().filter(|link| link.root_disks != ids) {
+            tracing::info!("the disks of the root file system have changed; reconnecting to report them");
+            link.close();
+        }
     }
 
     /// Reruns the preflight checks after Kubernetes binaries or kubeadm's files have changed. Waits

@@ -29,6 +29,7 @@ use super::state_lock::StateLock;
 use super::{Agent, Session, wire};
 use crate::clients::connection;
 use crate::facts::Facts;
+use crate::facts::disks::root_ids;
 use crate::host::clock::unix_ms;
 use crate::identity::{Identity, Keyring};
 use crate::instruction::Key;
@@ -85,6 +86,8 @@ pub(super) struct ServerStream {
     /// The fleet's new root CA certificate, if the server presented one during a CA rotation.
     pub(super) next_root: Option<CertificateDer<'static>>,
     pub(super) channel: Channel,
+    /// The IDs of the disks under the root file system, as the server has received them.
+    pub(super) root_disks: Vec<String>,
     outgoing: mpsc::Sender<proto::AgentMessage>,
     stream: tonic::Streaming<proto::ServerMessage>,
     is_closed: bool,
@@ -351,6 +354,7 @@ async fn attach(
     let own = |error: &dyn std::fmt::Display| LinkError::Protocol(error.to_string());
     let peer = Peer::from_certificates(&presented).map_err(|error| own(&error))?;
     let next_root = successor(identity.pin().map_err(|error| own(&error))?, &presented);
+    let root_disks = hello.facts.as_ref().map(|facts| root_ids(&facts.0.disks)).unwrap_or_default();
     let (outgoing, outgoing_rx) = mpsc::channel(SEND_QUEUE_CAPACITY);
     outgoing
         .try_send(proto::AgentMessage { message: Some(AgentPayload::Hello(hello)) })
@@ -358,8 +362,8 @@ async fn attach(
     let mut client = JoinServiceClient::new(channel.clone());
     let answer = timeout(ATTACH_TIMEOUT, client.attach(ReceiverStream::new(outgoing_rx)));
     let stream = answer.await.map_err(|_| LinkError::Stalled)??.into_inner();
-    let number = peer.spiffe.id().to_owned();
-    Ok(ServerStream { server: server.clone(), number, next_root, channel, outgoing, stream, is_closed: false })
+    let (server, number) = (server.clone(), peer.spiffe.id().to_owned());
+    Ok(ServerStream { server, number, next_root, channel, root_disks, outgoing, stream, is_closed: false })
 }
 
 /// Connects as an enrolled machine and returns the jobs that the server assigns to it, without
