@@ -18,8 +18,15 @@ set -euo pipefail
 SECOND_MAC=52:54:00:00:01:21 DISK_SIZE=5G
 LINKS=(-netdev 'socket,id=net,udp=127.0.0.1:7000,localaddr=127.0.0.1:7010' -netdev 'socket,id=net2,udp=127.0.0.1:7001,localaddr=127.0.0.1:7011')
 
+# Deletes the files for hardware that the VM lacks. Under emulation, it would take minutes to download and verify them.
+trim_disk() {
+  rm -r "$ROOT"/usr/lib/firmware/* "$ROOT"/boot/initrd.img-* \
+    "$ROOT"/usr/lib/modules/*/kernel/{sound,drivers/{gpu,infiniband,media,net/ethernet,net/wireless}}
+  sync -f "$ROOT"
+  fstrim "$ROOT"
+}
 upload_image() {
-  create_patchable_disk 450
+  create_patchable_disk 450 trim_disk
   zstd -q -1 --rm "$WORK/system.disk" -o "$WORK/disk.raw.zst"
   cp "$OS_IMAGE"/{vmlinuz,initrd.img} "$WORK/"
   muster os-image upload debian "$WORK"
@@ -30,10 +37,12 @@ power_on() { # network|disk SERIAL…
   local serial disks=() order=1 pxe=
   [ "$1" = disk ] || pxe=,bootindex=1
   for serial in "${@:2}"; do
-    disks+=(-drive "if=none,id=$serial,format=raw,file=$WORK/$serial.disk" -device "virtio-blk-pci,drive=$serial,serial=$serial,bootindex=$((++order))")
+    disks+=(-drive "if=none,id=$serial,format=raw,cache=unsafe,file=$WORK/$serial.disk"
+      -device "virtio-blk-pci,drive=$serial,serial=$serial,bootindex=$((++order))")
   done
   start_vm -device "virtio-net-pci,netdev=net,mac=$MAC_ADDRESS,romfile=$pxe" -device "virtio-net-pci,netdev=net2,mac=$SECOND_MAC,romfile=" "${disks[@]}"
 }
+root_disks() { muster describe node k1 -o json | jq -r 'first(.. | .facts? // empty) | [.disks[] | select(.hasRoot) | .id] | join(" ")'; }
 says() { muster describe node k1 -o json | grep -E -- "$1"; } # PATTERN
 entries_on() { mdir -b -i "$WORK/$1.disk@@1M" ::/loader/entries | sed 's|.*/||' | sort -V | xargs; } # SERIAL
 root_partition_size() { sfdisk --json "$WORK/$1.disk" | jq '.partitiontable.partitions[1].size'; } # SERIAL
@@ -50,7 +59,8 @@ check_boot_without_mirror() { # SERIAL [NEW-SERIAL]
   check "it runs the good kernel with Secure Boot, and has its ESP" \
     "$(vm 'uname -r; mokutil --sb-state; systemctl start boot-efi.mount; findmnt -no FSTYPE /boot/efi' | xargs) $(raid_state)" "$GOOD SecureBoot enabled vfat [2/1]"
   check "its partition has kept its size, at the end of which is the array's metadata" "$(root_partition_size "$1")" "$MEMBER_SIZE"
-  check_eventually 400 "it reports DiskDegraded" True disk_condition
+  check_eventually 400 "it reports only that disk as its root" "$1" root_disks
+  check_eventually 120 "it reports DiskDegraded" True disk_condition
 }
 
 section "prepare the rack"
@@ -91,6 +101,7 @@ DNSMASQ=$!
 add_container_bmc n1 "${VM_UUID%21}11"
 add_container_bmc n2 "${VM_UUID%21}12"
 add_bmc k1 $VM_UUID <<<"echo \"\$*\" >>$WORK/vm-power"
+printf '[boot]\nargs = "%s"\n' "$FOR_EMULATION" | node exec s1 sh -c 'cat >>/etc/muster/server.toml'
 start_bmcs
 
 section "provision the machines"
@@ -105,7 +116,7 @@ check "the empty disk is not written either" "$(du -k "$WORK/A.disk" | cut -f1)"
 # Muster refuses the consent until it has listed etcd's members.
 muster wait cluster/lab --for condition=EtcdQuorum --timeout 10m
 check_succeeds "the consent is given" muster node wipe-disk --pool servers --yes
-check_output 'k1 may wipe disk A and B'
+check_output 'may wipe disk A and B'
 require 1500 "the VM is installed, and its boot script selects the disk" grep -a 'boots from its disk' "$WORK/console"
 
 section "it joins with Secure Boot, and without DHCP"
@@ -113,10 +124,10 @@ cut_power
 kill $DNSMASQ
 enable_secure_boot
 power_on disk A B
-require 1500 "k1 is Ready" kubectl wait node/k1 --for condition=Ready --timeout 0
+RETRY_INTERVAL=10 require 1500 "k1 is Ready" kubectl wait node/k1 --for condition=Ready --timeout 0
 OLD=$(vm uname -r)
 check "it has Secure Boot and a complete mirror" "$(vm mokutil --sb-state) $(raid_state) $(disk_condition)" "SecureBoot enabled [2/2] absent"
-check "both disks hold its root" "$(muster describe node k1 -o json | jq -c 'first(.. | .facts? // empty) | [.disks[] | select(.hasRoot) | .id]')" '["A","B"]'
+check "both disks hold its root" "$(root_disks)" "A B"
 check "its root fills the mirror" "$(($(vm df --output=size -BM / | tr -dc 0-9) > 4200))" 1
 check "its address is static, on the VLAN" "$(vm ip -4 -o address | grep -F "$VM_ADDRESS" | grep -v dynamic | awk '{ print $2 }')" vlan20
 check "the bond has both ports, and the switch sees the VLAN" "$(vm cat /sys/class/net/bond0/bonding/slaves | wc -w) $(grep -cm1 'VLAN 20' "$WORK/switch.log")" "2 1"
@@ -125,7 +136,7 @@ wait $PROVISION && STATUS=0 || STATUS=$?
 check "the provisioning has succeeded: $(tail -n 1 "$WORK/provision.log")" $STATUS 0
 
 section "a good kernel, after Debian's package has installed shim again"
-vm 'rm /boot/efi/EFI/*/*shim* /boot/efi/EFI/BOOT/* && /var/lib/dpkg/info/systemd-boot.postinst configure 1'
+vm 'rm /boot/efi/EFI/*/*shim* /boot/efi/EFI/BOOT/* && dpkg-reconfigure --frontend noninteractive systemd-boot'
 publish_kernel 2 "$GOOD" "$WORK/initrd"
 check_good_kernel
 check_eventually 120 "the other disk has the same entries" "$(entries)" entries_on B
@@ -147,4 +158,5 @@ check "it has the boot entries" "$(entries_on NEW)" "$(entries)"
 check_eventually 900 "DiskDegraded ends with the rebuild" absent disk_condition
 check "the mirror is complete" "$(raid_state)" "[2/2]"
 RETRY_INTERVAL=10 require 600 "k1 is Ready again" is_ready_in_this_boot
+check_eventually 120 "it reports the new disk as part of its root" "B NEW" root_disks
 verify_cluster 1 2

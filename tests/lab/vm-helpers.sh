@@ -15,8 +15,9 @@ LINKS=(-netdev 'tap,id=net,ifname=vm,script=no,downscript=no')
 RETRY_INTERVAL=2
 # With the features of `max`, the guest copies memory with instructions that QEMU emulates slowly.
 CPU=qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq
-# Kernel arguments that save time under emulation.
-FOR_EMULATION='mitigations=off init_on_alloc=0 systemd.show_status=error'
+# Kernel arguments that save time under emulation. With high-resolution timers, Linux 7.3 takes 1,500 timer interrupts a second.
+FOR_EMULATION='mitigations=off init_on_alloc=0 highres=off norandmaps cryptomgr.notests systemd.show_status=error systemd.ssh_auto=no'
+FOR_EMULATION+=' modprobe.blacklist=ahci,cfg80211,i2c_i801,kvm_amd,lpc_ich,pcspkr'
 
 build_image() {
   mkdir -p "$OS_IMAGE"
