@@ -6,10 +6,13 @@
 #   same-link   a wrong gateway stops at the first worker, although the server is on its link
 #   router      so does a gateway that answers but forwards nothing, with the server behind a router
 #   interrupted a power cut, a crash of the agent and its end each revert an unconfirmed network
+#   outage      a worker whose gateway and server stop answering during the change does not reboot
+#   unplugged   nor does one whose port loses its carrier
+#   cut-off     a worker whose revert fails reboots into its previous network
 #   change      routes, DNS servers and the MTU reach both workers, survive a power cut, and are removed; an edit is drift
 #   address     a joined node's address cannot change
 set -euo pipefail
-SECTIONS=(same-link router interrupted change address)
+SECTIONS=(same-link router interrupted outage unplugged cut-off change address)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -132,6 +135,33 @@ test_interrupted() {
   check_interrupted "a restarted agent reverts it" 30 crash
   check_interrupted "without an agent, a timer reverts it" 200 end
 }
+
+# Rolls out a wrong gateway, and runs FUNCTION for the worker that tries it. Reconnects the worker's port once its job has ended.
+check_reboots() { # NUMBER FUNCTION
+  local before boots name rollout
+  before=$(networks) boots=$(boot_ids)
+  edit "$PORT.routes[0].via = \"192.0.2.99\""
+  roll_out >"$WORK/rollout" 2>&1 & rollout=$!
+  require 90 "a worker tries the gateway" trying 192.0.2.99
+  name=$(trying 192.0.2.99)
+  "$2" "$name"
+  has_ended() { node exec "$name" cat /var/lib/muster-host/applied.json | jq -e '.is_unfinished == false'; }
+  require 240 "its job ends" has_ended
+  in_lab ip link set "to-$name" up master br0 || true # The port is absent during a reboot.
+  check_fails "the rollout stops" wait "$rollout"
+  capture cat "$WORK/rollout"
+  check_output 'with the new network'
+  check_eventually 60 "both have their previous network" "$before" networks
+  check "$1 of them have rebooted" "$(boot_ids | grep -cvxF "$boots")" "$1"
+  wait_for_ready_nodes 3
+  revert
+}
+isolate() { in_lab ip link set "to-$1" nomaster; }
+unplug() { in_lab ip link set "to-$1" down; }
+break_revert() { node exec "$1" sed -i '1i systemctl mask --runtime --now systemd-networkd; ip address flush dev eth0' /run/muster/revert-network.sh; }
+test_outage() { check_reboots 0 isolate; }
+test_unplugged() { check_reboots 0 unplug; }
+test_cut-off() { check_reboots 1 break_revert; }
 
 section "the workers get their network before they join"
 download_from_debian "$WORK/netplan" "$RELEASE" netplan-generator libnetplan1 libyaml-0-2 systemd-resolved >"$WORK/download.log" 2>&1

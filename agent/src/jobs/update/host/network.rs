@@ -234,13 +234,14 @@ impl Convergence<'_> {
             job.host.remove(REVERT_SCRIPT).map_err(write_failure(REVERT_SCRIPT))?;
             return write_network_files(job.host, TRIAL_DIR, &NetworkFiles::new()).map_err(write_failure(TRIAL_DIR));
         }
-        if let Err(why) = revert(job.host).await {
+        let reverted = revert(job.host).await;
+        if let Err(why) = &reverted {
             job.reporter.line(format!("[host] warning: {why}"));
         }
         let Err(JobResult::Failed(failure)) = &outcome else { return outcome };
         job.reporter.line(format!("[host] reverted the network: {}", failure.message));
         self.note_failure(Some(failure.message.clone()))?;
-        if Box::pin(job.is_cut_off(before)).await? {
+        if Box::pin(job.is_cut_off(before, &reverted)).await? {
             job.reporter.line("[host] rebooting, because the previous network has not returned".to_owned());
             request_reboot(job.host, &CancellationToken::new()).await.map_err(cannot_apply)?;
         } else {

@@ -10,10 +10,10 @@ use muster_cluster::host::network::{SECTIONS, devices, items};
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::links::Link;
+use super::links::{self, Carrier, Link};
 use crate::clients::api::{self, Request};
 use crate::host::Host;
-use crate::host::commands::{first_line, output};
+use crate::host::commands::first_line;
 use crate::instruction::JobKind;
 use crate::jobs::failed;
 use crate::jobs::kubeadm::change_detection::kubelet_flag;
@@ -41,8 +41,12 @@ pub(super) struct Baseline {
     source: Option<IpAddr>,
     /// Whether the kubelet takes that as the node's address.
     follows_default_route: bool,
-    /// The default gateways that answered.
-    gateways: Vec<IpAddr>,
+    /// The gateways of the default routes.
+    gateways: BTreeSet<IpAddr>,
+    /// The ports that had a carrier.
+    ports: BTreeSet<String>,
+    /// Whether a DHCP server had assigned an address.
+    has_lease: bool,
 }
 
 fn all_devices(settings: &Value) -> impl Iterator<Item = &Value> {
@@ -64,6 +68,11 @@ fn word_after<'a>(line: &'a str, key: &str) -> Option<&'a str> {
 
 async fn connect(endpoint: &str) -> Result<(), String> {
     muster_dial::tcp(endpoint, CONNECT_TIMEOUT).await.map(drop).map_err(|error| error.to_string())
+}
+
+async fn default_gateways(host: &dyn Host) -> Result<BTreeSet<IpAddr>, String> {
+    let routes = super::run(host, "ip", &["-4", "route", "show", "default"]).await?;
+    Ok(routes.lines().filter_map(|route| word_after(route, "via")?.parse().ok()).collect())
 }
 
 /// Checks that a route leads through `gateway`, and that it answers ARP or neighbour discovery.
@@ -139,20 +148,14 @@ impl Upgrade<'_> {
             // A cloud provider also lists addresses of a NAT gateway.
             node_addresses.retain(|it| !it.is_unspecified() && host.has_address(*it));
         }
-        let mut gateways = Vec::new();
-        for route in output(host, "ip", &["-4", "route", "show", "default"]).await {
-            if let Some(gateway) = word_after(&route, "via").and_then(|it| it.parse().ok())
-                && check_gateway(host, gateway).await.is_ok()
-            {
-                gateways.push(gateway);
-            }
-        }
         Baseline {
             endpoint: connect(endpoint).await.ok().map(|()| endpoint.to_owned()),
             follows_default_route: flag.is_empty() && source.is_some_and(|it| node_addresses.contains(&it)),
             node_addresses,
             source,
-            gateways,
+            gateways: default_gateways(host).await.unwrap_or_default(),
+            ports: links::ports_with(host, Carrier::Present),
+            has_lease: !first_line(host, "ip", &["-4", "-oneline", "address", "show", "dynamic"]).await.is_empty(),
         }
     }
 
@@ -180,17 +183,22 @@ impl Upgrade<'_> {
         }
     }
 
-    /// Checks whether the machine, after a revert, reaches no server and also lacks an address or a gateway
-    /// that it had `before`. An outage of the servers alone is no reason for a reboot.
-    pub(super) async fn is_cut_off(&self, before: &Baseline) -> Result<bool, JobResult> {
+    /// Checks whether a revert has left the machine without its servers and its cluster. Only a fault in the
+    /// machine's own configuration counts, because a reboot does not end an outage of a gateway, a switch or DHCP.
+    pub(super) async fn is_cut_off(&self, before: &Baseline, revert: &Result<(), String>) -> Result<bool, JobResult> {
         // A switch may need as long again to forward the previous network.
         if self.opens_session().await? || self.opens_session().await? {
             return Ok(false);
+        } else if let Some(endpoint) = before.endpoint.as_ref().filter(|_| self.job.kind == JobKind::UpdateHost)
+            && connect(endpoint).await.is_ok()
+        {
+            return Ok(false);
         }
-        let mut is_cut_off = before.node_addresses.iter().chain(&before.source).any(|it| !self.host.has_address(*it));
-        for gateway in &before.gateways {
-            is_cut_off |= check_gateway(self.host, *gateway).await.is_err();
-        }
-        Ok(is_cut_off)
+        // systemd-networkd removes the addresses and routes of a port that has no carrier.
+        let is_unplugged = !before.ports.is_disjoint(&links::ports_with(self.host, Carrier::Lost));
+        let may_await_lease = before.has_lease && revert.is_ok();
+        let lacks_address = before.node_addresses.iter().chain(&before.source).any(|it| !self.host.has_address(*it));
+        let lacks_route = default_gateways(self.host).await.is_ok_and(|now| !now.is_superset(&before.gateways));
+        Ok(!is_unplugged && !may_await_lease && (lacks_address || lacks_route))
     }
 }

@@ -1,5 +1,7 @@
 //! Matches the machine's network interfaces with the devices of its settings.
 
+use std::collections::BTreeSet;
+
 use muster_cluster::host::network::{SECTIONS, devices};
 use serde_json::Value;
 
@@ -38,6 +40,20 @@ pub(super) fn read(host: &dyn Host) -> Vec<Link> {
     };
     // The directory also has the file `bonding_masters`.
     names.filter(|name| is_plain(name)).map(link).filter(|link| !link.mtu.is_empty()).collect()
+}
+
+/// Whether a port that is enabled has a link to its switch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Carrier {
+    Present,
+    Lost,
+}
+
+/// Returns the names of the ports with this `carrier`. A port that is disabled reports neither.
+pub(super) fn ports_with(host: &dyn Host, carrier: Carrier) -> BTreeSet<String> {
+    let value = if carrier == Carrier::Present { "1" } else { "0" };
+    let ports = read(host).into_iter().filter(|link| link.kind.is_empty()).map(|link| link.name);
+    ports.filter(|name| read_text(host, &format!("{INTERFACES}/{name}/carrier")).trim() == value).collect()
 }
 
 impl Link {
