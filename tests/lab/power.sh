@@ -2,17 +2,22 @@
 # power.sh [SECTION…]: provisions three machines that are off with one command, with sushy-tools as their BMCs.
 # Requires root, and `tests/prepare.sh bmc`.
 #
-#   fence     A frozen worker is fenced, and its StatefulSet's Pod runs elsewhere, but never twice. A pause holds a fence back
-#   restore   A restore from before the fence gets the taint, and one from during the fence loses it after `unfence`
-#   remove    A fenced worker is removed without a confirmation that it is off
+#   fence           A frozen worker is fenced, and its StatefulSet's Pod runs elsewhere, but never twice. A pause holds a fence back
+#   restore         A restore from before the fence gets the taint, and one from during the fence loses it after `unfence`
+#   rollout         A rollout waits for a fenced worker, and completes after `unfence`
+#   control-plane   A restore that follows the fence of the control plane waits for its silence. `unfence --now` needs no API
+#   reinstall       A BMC that refuses its password, or a pause, prevents the removal. A machine that boots from its disk is not approved
+#   remove          A fenced worker is removed without a confirmation that it is off. Once it serves another cluster, the first cannot power it off
 set -euo pipefail
-SECTIONS=(fence restore remove)
+SECTIONS=(fence restore rollout control-plane reinstall remove)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/bmc-helpers.sh
 . "$HERE/bmc-helpers.sh"
+# shellcheck source=tests/lab/upgrade/configuration.sh
+. "$HERE/upgrade/configuration.sh"
 # shellcheck source=tests/lab/restore-helpers.sh
 . "$HERE/restore-helpers.sh"
 
@@ -21,6 +26,8 @@ row() { echo "{ name: $1, match: { uuid: $(uuid "$1") } }"; }
 power() { muster node power status "$1" -o json | jq -r '.items[0].powerState'; }
 taint() { kubectl get node "$1" -o 'jsonpath={.metadata.name}:{.spec.taints[?(@.key=="node.kubernetes.io/out-of-service")].effect}'; }
 database() { kubectl get pod db-0 -o 'jsonpath={.spec.nodeName} {.status.phase}'; }
+ready() { kubectl get node "$1" -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}'; }
+last_operation() { muster operation list -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE
 is_on() { node root "$1" >/dev/null 2>&1; }
 
 test_fence() {
@@ -30,7 +37,7 @@ test_fence() {
   muster cluster pause lab
   muster node fence "$victim" --yes --no-wait
   check_consistently 10 "a pause holds the fence back" On power "$victim"
-  muster operation cancel "$(muster operation list -o json | jq -r '.items[] | select(.type == "fence") | .id')" --yes
+  muster operation cancel "$(last_operation fence)" --yes
   muster cluster resume lab
 
   node exec "$victim" kill -STOP -- -1
@@ -53,6 +60,8 @@ test_restore() {
   local before during since=$EPOCHREALTIME
   before=$(take_snapshot)
   muster node fence n3 --yes --timeout 3m
+  # The restore then makes the Node Ready again, which is no sign of life.
+  check_eventually 90 "Kubernetes notices the silent kubelet" Unknown ready n3
   during=$(take_snapshot)
   check_succeeds "a snapshot from before the fence is restored" muster cluster restore lab --snapshot "$before" --yes --timeout 8m
   check_eventually 60 "the Node has the taint again" n3:NoExecute taint n3
@@ -63,10 +72,76 @@ test_restore() {
   wait_until_healthy 240
 }
 
+test_rollout() {
+  keepalive() { node exec "$1" cat /proc/sys/net/ipv4/tcp_keepalive_time; }
+  muster node fence n2 --yes --timeout 3m
+  edit_spec '.host.sysctls["net.ipv4.tcp_keepalive_time"] = 600'
+  check_succeeds "a rollout starts while a worker is fenced" apply_file --yes
+  check_eventually 90 "the status names the fence" 1 count 'it is fenced' muster get nodes n2
+  capture muster status
+  check "the worker stays off, and keeps its taint" "$(power n2) $(taint n2)" "Off n2:NoExecute"
+  muster node unfence n2 --timeout 3m
+  check_succeeds "the rollout completes" wait_until_ready
+  check "all nodes have the setting" "$(keepalive n1) $(keepalive n2) $(keepalive n3)" "600 600 600"
+}
+
+test_control-plane() {
+  local number
+  number=$(take_snapshot)
+  muster node fence n1 --yes --no-wait
+  is_fenced() { muster get nodes n1 -o json | jq -e .fenced; }
+  require 60 "the control plane is fenced" is_fenced
+  check_fails "a restore lacks only a machine" muster cluster restore lab --snapshot "$number" --dry-run
+  check_output 'no control plane is connected'
+  check_succeeds "it is unfenced" muster node unfence n1 --now --timeout 3m
+  check "its Node has no taint" "$(taint n1)" n1:
+  wait_until_healthy 180
+}
+
+test_reinstall() {
+  local file
+  mkdir "$WORK/image"
+  for file in vmlinuz initrd.img disk.raw.zst; do echo "$file" >"$WORK/image/$file"; done
+  muster os-image upload unused "$WORK/image" --arch amd64
+  edit_spec '.pools[].install.osImage = "unused"'
+  roll_out
+  check_fails "the last control plane is refused" muster node reinstall n1 --yes
+  check_output 'control.plane'
+  mv "$WORK/bmc/users"{,.kept} && touch "$WORK/bmc/users"
+  check_fails "a BMC that refuses its password is noticed first" muster node reinstall n3 --yes --no-wait
+  check_output 'n3: .*wrong user name or password'
+  mv "$WORK/bmc/users"{.kept,}
+  muster cluster pause lab
+  muster node reinstall n3 --trust-boot-network --yes --no-wait
+  check_consistently 10 "a pause holds the reinstall back" 3 count ' Ready ' kubectl get nodes
+  muster cluster resume lab
+  # These machines cannot boot from the network.
+  check_fails "the reinstall stops" muster operation wait "$(last_operation reinstall)" --timeout 4m
+  check_output 'booted from its disk'
+  check_clean n3
+  muster node approve "$(waiting_id n3)" --pool worker --name n3 --yes
+  muster wait cluster/lab --for workers=2 --timeout 3m
+}
+
 test_remove() {
   muster node fence n3 --yes --timeout 3m
-  check_succeeds "the fenced worker is removed" muster node remove n3 --yes --timeout 5m
+  muster node remove n3 --yes --no-wait
+  check_eventually 60 "the list of nodes shows what the removal waits for" 1 count 'disconnected.*its kubelet' muster get nodes n3
+  check_succeeds "the fenced worker is removed" muster operation wait "$(last_operation removal)" --timeout 5m
   check "its Node is gone" "$(kubectl get node n3 --ignore-not-found -o name)" ""
+
+  muster node power on n3 --timeout 2m
+  require 90 "its machine enrols again" waiting_id n3
+  node exec n3 kubeadm reset --force >/dev/null 2>&1
+  edit_spec '.pools[].nodes |= map(select(.name != "n3"))'
+  apply_file --yes
+  to_json <"$WORK/cluster.yaml" |
+    jq '.metadata.name = "dev" | .spec |= (.kubernetes.endpoint = "192.0.2.13:6443" | .pools = [{ name: "cp", role: "control-plane" }])' >"$WORK/dev.yaml"
+  muster cluster apply -f "$WORK/dev.yaml"
+  muster node approve "$(waiting_id n3)" --cluster dev --pool cp --name d1 --yes
+  check_fails "the first cluster cannot power it off" muster node power off n3 --cluster lab --yes --timeout 1m
+  check_output 'is now another node'
+  check "it is still on" "$(is_on n3 && echo on)" on
 }
 
 section "three machines that are off"

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use muster_cluster::{
     claim,
     host::{is_host, split_url},
@@ -11,7 +12,7 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, Digest, NodeName, Refusal, State,
-    command::{RequestPower, SetBmc},
+    command::{PowerAction, RequestPower, SetBmc},
     power::record::{Bmc, PowerState, SystemIdentity},
     record::Cluster,
 };
@@ -40,6 +41,8 @@ use crate::{
 const BMC_TIMEOUT: Duration = Duration::from_secs(25);
 /// The default number of machines that boot at once. Their inrush current fits a rack's circuit.
 const BATCH_SIZE: u32 = 10;
+/// The maximum number of BMCs that one RPC reads at once, which limits its sockets.
+const READS_MAX: usize = 64;
 /// The maximum length of `USER:PASSWORD`, in bytes.
 const CREDENTIALS_MAX: usize = 512;
 /// The schemes by which Metal3 and Ironic name Redfish over HTTPS.
@@ -186,8 +189,21 @@ pub(crate) async fn request(server: &Server, request: Request<PowerRequest>) -> 
         batch_size: if body.batch_size == 0 { BATCH_SIZE } else { body.batch_size },
         drain: parse_drain_options(body.drain)?,
     };
+    // A reinstall first uses the BMC after the node's removal, which cannot be undone.
+    if command.action == PowerAction::Reinstall {
+        let names = stream::iter(command.names.clone()).map(Ok);
+        names.try_for_each_concurrent(READS_MAX, |name| check_bmc(server, &command.cluster, name)).await?;
+    }
     server.store.propose_for(request.clone(), command).await?;
     Ok(crate::operations::api::response(server, &request))
+}
+
+/// Checks that the machine's BMC, if it has one, responds and still has its certificate, password and system.
+async fn check_bmc(server: &Server, cluster: &ClusterId, name: NodeName) -> Result<(), OperationError> {
+    let Some(bmc) = server.store.read(|state| state.clusters.get(cluster)?.bmc(&name).cloned()) else { return Ok(()) };
+    server.require_voter()?;
+    let read = async { Redfish::of(server, cluster, &name, &bmc)?.system(&name, &bmc).await };
+    Box::pin(ask(read)).await.map(drop).map_err(|error| OperationError::FailedPrecondition(format!("{name}: {error}")))
 }
 
 fn view(server: &Server, cluster: &ClusterId, name: &NodeName) -> Wire {

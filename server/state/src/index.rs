@@ -10,6 +10,7 @@ use crate::{
     facts::Facts,
     limits,
     message::{Message, ToMessage, msg},
+    power::record::SystemIdentity,
     record::{ApprovalStatus, BootstrapToken, EnrolmentToken, Node, Role},
 };
 
@@ -280,6 +281,16 @@ impl Index {
     /// Returns the approved nodes that have this hardware identifier.
     pub(crate) fn approved_with(&self, mark: &HardwareId) -> impl Iterator<Item = &NodeId> + use<'_> {
         self.marks.get(mark).into_iter().flatten()
+    }
+
+    /// Returns the approved nodes that have the UUID or a serial number of a BMC's system.
+    pub(crate) fn approved_as(&self, system: &SystemIdentity) -> impl Iterator<Item = &NodeId> + use<'_> {
+        let serials = [&system.serial, &system.sku].map(|it| it.to_ascii_lowercase());
+        let of_any_product = serials.into_iter().flat_map(|serial| {
+            let later = self.marks.range(HardwareId::Serial(serial.clone(), String::new())..);
+            later.take_while(move |(mark, _)| mark.value() == serial).flat_map(|(_, nodes)| nodes)
+        });
+        self.approved_with(&HardwareId::Uuid(muster_cluster::facts::uuid_key(&system.uuid))).chain(of_any_product)
     }
 
     /// Returns the approved nodes that have this machine-id.

@@ -104,6 +104,13 @@ impl Cluster {
     pub fn bmc(&self, name: &NodeName) -> Option<&Bmc> {
         self.machines.get(name)?.bmc.as_ref()
     }
+
+    /// Describes an unanswered request to the machine's BMC that may still take it out of the state `wanted`.
+    fn opposing_request(&self, name: &NodeName, wanted: PowerState, now_ms: u64) -> Option<Message> {
+        let sent = self.machines.get(name)?.in_flight?;
+        let may_arrive = sent.state != wanted && sent.count > 0 && now_ms < sent.expires_ms;
+        may_arrive.then(|| msg::earlier_action_may_arrive(&sent.state))
+    }
 }
 
 impl Node {
@@ -213,10 +220,8 @@ impl State {
 
     /// Returns why the BMC must not be sent the request of the task's current step now.
     fn bmc_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        let wanted = task.step()?.leaves_machine();
-        let in_flight = task.cluster.machines.get(task.name).and_then(|machine| machine.in_flight);
-        if let Some(other) = in_flight.filter(|it| it.state != wanted && it.count > 0 && now_ms < it.expires_ms) {
-            Some(msg::earlier_action_may_arrive(&other.state))
+        if let Some(why) = task.cluster.opposing_request(task.name, task.step()?.leaves_machine(), now_ms) {
+            Some(why)
         } else if task.step() == Some(Step::Switch(PowerState::Off)) {
             self.policy_blocker(task, now_ms)
         } else {
@@ -237,10 +242,24 @@ impl State {
 
     fn wrong_hardware(&self, Task { cluster, operation, name, .. }: Task<'_>) -> Option<Message> {
         let Some(bmc) = cluster.bmc(name) else { return Some(msg::machine_has_no_bmc(name)) };
+        if self.serves_under_other_name(cluster, name, &bmc.identity) {
+            return Some(msg::bmc_of_other_node(name));
+        }
         // A machine that is locked must not be able to stay on by reporting other hardware.
         let is_distrusted = self.node_named(&cluster.id, name).is_some_and(|node| node.locked.is_some());
         let is_other = self.is_hardware_of(cluster, name, &bmc.identity) == Some(false);
         (is_other && !(is_distrusted && operation.kind == Kind::Power)).then(|| bmc.identity.mismatch(name))
+    }
+
+    /// Checks whether the system that is bound to `name` has become another node, of any cluster. A binding
+    /// outlives a removal, and would bypass that node's disruption policy and the limits of the cluster's users.
+    fn serves_under_other_name(&self, cluster: &Cluster, name: &NodeName, system: &SystemIdentity) -> bool {
+        let own = self.node_named(&cluster.id, name);
+        // A node with a BMC of its own is another system, whose firmware has the same identifier.
+        let has_bmc =
+            |node: &Node| node.placement().and_then(|it| self.clusters.get(&it.cluster)?.bmc(&it.name)).is_some();
+        (own.is_none() || self.is_hardware_of(cluster, name, system) != Some(true))
+            && self.index.approved_as(system).filter_map(|id| self.nodes.get(id)).any(|node| !has_bmc(node))
     }
 
     /// Checks whether a BMC's system is the node `name`, or else the machine that the cluster file lists

@@ -5,7 +5,7 @@ use muster_proto::admin::v1::{Node, disconnection::Cause as DisconnectCause};
 
 use super::{FleetView, Kind, LISTED_NAMES_MAX, Problem, Severity, control_planes, duration_suffix, truncated_list};
 use crate::maintenance;
-use crate::show::label;
+use crate::show::{is_being_removed, label};
 
 /// Seconds after which a disconnected machine needs attention. A reboot takes less time.
 const DISCONNECT_GRACE_S: i64 = 5 * 60;
@@ -150,11 +150,14 @@ fn pool_problem(
     Problem { nodes, ..Problem::new(Kind::PoolDisconnected, &subject, &what, &reason, &next) }
 }
 
-/// Returns why a machine is disconnected, or `None` if it is not.
-pub fn reason(node: &Node) -> Option<&'static str> {
+/// Returns why a machine is disconnected, or what its removal waits for. Returns `None` if it is connected.
+pub fn reason(node: &Node) -> Option<&str> {
+    let removal = node.maintenance.as_ref().filter(|it| is_being_removed(node) && !it.message.is_empty());
     let reboots = node.maintenance.as_ref().is_some_and(|maintenance| maintenance.reconnect_deadline.is_some());
     node.disconnected.as_ref().map(|disconnected| {
-        if node.fenced {
+        if let Some(removal) = removal {
+            removal.message.as_str()
+        } else if node.fenced {
             FENCED
         } else if reboots {
             "Muster requested a reboot"

@@ -93,6 +93,7 @@ fn wrong_password_certificate_or_identity_changes_nothing() -> Result<()> {
     bmc.machine().password = "changed".into();
     expect_failure(&power_on()?, "wrong user name or password")?;
     ensure!(bmc.machine().logins == logins + 1, "repeated logins lock an account");
+    expect_failure(&fleet.muster(&["node", "reinstall", "w1", "--yes"])?, "wrong user name or password")?;
     bmc.machine().password = PASSWORD.into();
     let serial = std::mem::replace(&mut bmc.machine().serial, "OTHER".into());
     expect_failure(&power_on()?, "wrong identity")?;
@@ -189,6 +190,7 @@ fn fence_ends_with_a_sign_of_life_and_a_removal_reads_off_again() -> Result<()> 
     wait_for("the last reading is outdated", || bmc.machine().logins > logins + 4)?;
     fleet.run_ok(&["node", "remove", "w1", "--yes", "--no-wait"])?;
     fleet.wait_for_output(&["operation", "describe", "op-4"], &["must report Off again"])?;
+    fleet.wait_for_output(&["get", "nodes"], &["must report Off again"])?;
     expect_failure(&fleet.muster(&["node", "unfence", "w1"])?, "relies on it being off")?;
     bmc.machine().fixed_response = None;
     fleet.wait_for_output(&["events"], &["deleted these Nodes: w1"]).map(drop)

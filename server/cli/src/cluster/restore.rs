@@ -19,8 +19,9 @@ use crate::console::{Console, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 use crate::{etcd_backup, operation, show};
 
-/// How long the servers may take to notice that a machine has lost power, or has reconnected.
-const DETECTION_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the servers may take to notice that a machine has lost power, or has reconnected. Kubernetes
+/// notices a silent kubelet after 50 s by default, and may first have to elect another controller manager.
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(90);
 /// The interval between attempts to plan a restore during [`DETECTION_TIMEOUT`].
 const PLAN_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -62,12 +63,14 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     {
         return operation::finish(&[running], args.no_wait, session, console).await;
     }
+    let nodes = session.nodes_in(&name).await?;
+    let fenced = nodes.into_iter().filter(|node| node.fenced && node.role == Role::ControlPlane.word());
     let mut request = RestoreClusterRequest {
         request_id: request_id(),
         cluster: cluster.id.clone(),
         snapshot: args.snapshot.unwrap_or_default(),
         machines: machines(args, &name, session, console).await?,
-        powered_off: args.powered_off.clone(),
+        powered_off: args.powered_off.iter().cloned().chain(fenced.map(|node| node.name)).collect(),
         dry_run: true,
         unless_quorum: args.snapshot.is_none(),
     };
@@ -95,7 +98,8 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     confirm_powered_off(&plan, args, console)?;
     console.confirm(&format!("Restore cluster {name}?"), args.yes)?;
     request.snapshot = plan.snapshot.map_or(0, |snapshot| snapshot.number);
-    request.powered_off.extend(plan.unreachable);
+    // A fence may have ended since, so it must not become the user's confirmation.
+    request.powered_off = [args.powered_off.clone(), plan.unreachable].concat();
     let started = call(&RestoreClusterRequest { dry_run: false, ..request }, session).await?;
     operation::finish(&started.operations, args.no_wait, session, console).await
 }
@@ -164,7 +168,7 @@ async fn salvage(
     let nodes = session.nodes_in(cluster).await?;
     let survives = |node: &&Node| {
         let is_member = node.role == Role::ControlPlane.word() && !node.conditions.is_empty();
-        is_member && node.connected && !args.powered_off.contains(&node.name)
+        is_member && node.connected && !node.fenced && !args.powered_off.contains(&node.name)
     };
     let mut saved = Vec::new();
     for node in nodes.iter().filter(survives) {
@@ -182,7 +186,7 @@ async fn salvage(
     Ok(saved)
 }
 
-/// Plans the restore. If the user says that machines are powered off, allows the servers time to
+/// Plans the restore. If machines are fenced or said to be powered off, allows the servers time to
 /// notice that, and that etcd has lost quorum.
 async fn plan(
     request: &RestoreClusterRequest,

@@ -1,6 +1,11 @@
 //! Decides whether a machine counts as fenced, and whether a removal or a restore may rely on that.
 
-use super::{PowerMove, SILENCE_TIMEOUT_MS, record::Fence};
+use muster_cluster::condition::ClusterCondition::{ApiAccess, ControllerManagerReady};
+
+use super::{
+    PowerMove, SILENCE_TIMEOUT_MS,
+    record::{Fence, PowerState},
+};
 use crate::{
     NodeName, State,
     message::{Message, msg},
@@ -46,7 +51,7 @@ impl State {
         match (&fence.ended, fence.off_ms) {
             (Some(why), _) => Some(msg::fence_needed_again(name, why)),
             (None, Some(off_ms)) if now_ms > off_ms + READING_AGE_MAX_MS => Some(msg::reading_power_again(name)),
-            (None, _) => None,
+            (None, _) => cluster.opposing_request(name, PowerState::Off, now_ms),
         }
     }
 
@@ -61,16 +66,15 @@ impl State {
     /// Returns the evidence that a fenced machine runs. What was observed before the fence lasts for a while.
     fn sign_since_fence(&self, cluster: &Cluster, name: &NodeName, node: &Node, now_ms: u64) -> Option<Message> {
         let fence = cluster.fence(name)?;
-        // The kubelet's last report may be recorded a moment after the fence.
-        let is_new = |at_ms: u64| at_ms > fence.since_ms + READING_AGE_MAX_MS;
         if node.attached.is_some() && node.attached != fence.stream {
-            Some(msg::its_agent_is_connected())
-        } else if now_ms >= fence.since_ms + SILENCE_TIMEOUT_MS
-            || (had_kubelet(node) && node.api.as_ref().is_some_and(|seen| is_new(seen.at_ms)))
-        {
-            self.sign_of_life(cluster, name)
-        } else {
-            None
+            return Some(msg::its_agent_is_connected());
         }
+        let sign = self.sign_of_life(cluster, name)?;
+        // After a restore or an outage, the Node may be Ready until the node controller has run for a while.
+        let resumed_ms = cluster.condition(ApiAccess).since_ms.max(cluster.condition(ControllerManagerReady).since_ms);
+        let since_ms = if sign == msg::its_kubelet_reports() { fence.since_ms.max(resumed_ms) } else { fence.since_ms };
+        // The kubelet's last report may be recorded a moment later.
+        let is_new = had_kubelet(node) && node.api.as_ref().is_some_and(|it| it.at_ms > since_ms + READING_AGE_MAX_MS);
+        (is_new || now_ms >= since_ms + SILENCE_TIMEOUT_MS).then_some(sign)
     }
 }

@@ -11,6 +11,8 @@ messages! {
     bmc_is_bound_elsewhere(name, cluster) = "this system is bound to {name} of cluster {cluster}: unbind that first";
     bmc_of_other_machine(name, uuid, serial) = "wrong identity: the BMC's system (UUID {uuid:?}, serial number \
         {serial:?}) is not the hardware of {name}: bind the right BMC with `muster node bmc bind`";
+    bmc_of_other_node(name) = "wrong identity: its machine is now another node: a fleet administrator can run \
+        `muster node bmc unbind {name}`, and bind the BMC to that node";
     machine_is_unknown() = "the cluster has no such node, and its file lists none: add it with `muster node import`";
     machine_has_no_bmc(name) = "it has no BMC: a fleet administrator can bind one with `muster node bmc bind {name} URL`";
     fence_needs_bmc(name) = "it has no BMC: power it off yourself, and run `muster node fence {name} --powered-off`";

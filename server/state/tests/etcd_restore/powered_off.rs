@@ -2,13 +2,18 @@
 
 use muster_cluster::condition::{ClusterCondition::ControllerManagerReady, ConditionStatus};
 use muster_state::{
-    command::{EtcdObserved, ObserveEtcd, ObserveNodes, StartRemoval},
+    Digest,
+    command::{
+        AdvancePower, EtcdObserved, ObserveEtcd, ObserveNodes, PowerAction, PowerEvent, RequestPower, SetBmc,
+        StartRemoval,
+    },
+    power::record::{Bmc, SystemIdentity},
     record::{ApiNode, LinkCondition, WatchedMember},
 };
 
-use super::{connect, disconnect, id, link_up, restore, with_snapshot};
+use super::{JobKind, RestoreStage, connect, disconnect, end_job, id, link_up, record, restore, with_snapshot};
 use crate::conditions::{healthy, link, observed};
-use crate::world::{self, World, c1, driver};
+use crate::world::{self, World, c1, cluster, driver};
 
 const ADDRESS: &str = "192.0.2.13";
 
@@ -109,4 +114,58 @@ fn observation_that_an_outage_has_preserved_does_not_refuse_a_restore() {
         outage(&mut world);
         assert_eq!(refusals(&world)[1], None, "case {at}");
     }
+}
+
+/// Lets time pass, applies the planner's moves, and returns whether cp3 is fenced.
+fn is_fenced_after(world: &mut World, elapsed_ms: u64) -> bool {
+    world.now_ms += elapsed_ms;
+    while let Some(command) = world.state.plan_power(cluster(world), world.now_ms).pop() {
+        world.done(command);
+    }
+    world.state.is_node_fenced(world.node(&id(3)))
+}
+
+fn request(action: PowerAction) -> RequestPower {
+    RequestPower { now: true, ..RequestPower::new(c1(), [world::name("cp3")].into(), action) }
+}
+
+fn with_fenced_cp3() -> World {
+    let mut world = with_silent_cp3();
+    world.done(request(PowerAction::FencePoweredOff));
+    assert!(is_fenced_after(&mut world, 0) && is_fenced_after(&mut world, 600_000));
+    world
+}
+
+#[test]
+fn ready_node_ends_a_fence_only_if_the_node_controller_could_have_noticed_its_silence() {
+    let mut world = with_fenced_cp3();
+    kubelet_reports(&mut world);
+    assert!(!is_fenced_after(&mut world, 0));
+
+    let mut world = with_fenced_cp3();
+    lose_api(&mut world);
+    kubelet_reports(&mut world);
+    world.done(link_up());
+    assert!(is_fenced_after(&mut world, 60_000), "the Node may come from a snapshot");
+    assert!(!is_fenced_after(&mut world, 180_000));
+}
+
+#[test]
+fn restore_waits_for_an_unanswered_power_on_of_a_fenced_machine() {
+    let (mut world, name) = (with_silent_cp3(), world::name("cp3"));
+    let facts = &world.node(&id(3)).facts;
+    let identity = SystemIdentity { uuid: facts.uuid.clone(), serial: facts.serial.clone(), sku: String::new() };
+    let (address, system, credentials) = (String::new(), String::new(), world::secret(1));
+    let bmc = Some(Bmc { address, system, certificate: Digest([1; 32]), identity, credentials });
+    world.done(SetBmc { cluster: c1(), name: name.clone(), bmc });
+    world.done(request(PowerAction::FencePoweredOff));
+    assert!(is_fenced_after(&mut world, 0));
+    world.done(request(PowerAction::Unfence));
+    let position = Some(world.state.power_task(&c1(), &name).unwrap().position());
+    world.done(AdvancePower { cluster: c1(), name, position, event: PowerEvent::Send });
+
+    world.done(restore(&["cp3"]));
+    end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+    (1..=2).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+    assert_eq!(record(&world).stage, RestoreStage::Stop);
 }
