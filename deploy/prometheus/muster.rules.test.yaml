@@ -330,7 +330,7 @@ tests:
           - exp_labels: {job: muster, name: front-proxy-ca.crt, severity: warning}
             exp_annotations:
               summary: "Certificate front-proxy-ca.crt of muster expires in 10d 0h 0m 0s"
-              action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
+              action: "Find the cluster with muster cluster describe. Rotate cluster CAs with muster cluster rotate-ca."
               runbook: "docs/troubleshooting/alerts.md#mustercertificateexpiring"
       - eval_time: 2h
         alertname: MusterAuthenticationFailures

@@ -267,7 +267,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Certificate {{ $labels.name }} of {{ $labels.job }} expires in {{ $value | humanizeDuration }}"
-          action: "Find the cluster with muster cluster describe. Rotate cluster CAs with the Kubernetes procedure."
+          action: "Find the cluster with muster cluster describe. Rotate cluster CAs with muster cluster rotate-ca."
           runbook: "docs/troubleshooting/alerts.md#mustercertificateexpiring"
 
       - alert: MusterCertificatesNotRenewed

@@ -20,7 +20,7 @@
 pub(crate) mod access;
 mod backoff;
 mod body_limit;
-mod certificates;
+pub(crate) mod certificates;
 mod cluster_info;
 mod csr;
 mod csr_claim;

@@ -34,6 +34,7 @@ pub mod app;
 pub mod artifacts;
 pub mod audit;
 pub mod boot;
+pub mod ca_rotation;
 pub mod certificate_renewal;
 pub mod clock;
 pub mod clusters;

@@ -62,18 +62,6 @@ check_original_settings() {
   check "the cluster still has no controlPlaneEndpoint" "$(count controlPlaneEndpoint config_map kubeadm-config)" 0
 }
 
-enrolled_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[]? | select(.facts.hostname == $host) | .id'; } # NODE
-enrol() { # NODE POOL
-  local id
-  new_token "$1" "$2"
-  agent "$1"
-  retry 60 enrolled_id "$1"
-  id=$(enrolled_id "$1")
-  if [ "$(muster get nodes "$id" -o json | jq -r '(.items[0] // .).phase')" = PendingApproval ]; then
-    muster node approve "$id" --cluster lab --pool "$2" --name "$1" --yes
-  fi
-}
-
 adopt() {
   local before
   before=$(containers; config_map_versions)

@@ -64,10 +64,14 @@ check_reverts() { # GATEWAY PATTERN
 }
 
 test_change() {
-  local file=/usr/local/lib/systemd/network/05-muster-eth0.network
+  local file=/usr/local/lib/systemd/network/05-muster-eth0.network start
   changed() { echo "$(network "$1") $(count 198.51.100.0 node exec "$1" ip route) $(count corp.test node exec "$1" cat /etc/resolv.conf)"; }
   edit "$PORT"' |= (.mtu = 1400 | .routes += [{ to: "198.51.100.0/24", via: "192.0.2.1" }] | .nameservers.search = ["corp.test"])'
+  wait_for_observer
+  start=$EPOCHREALTIME
   check_succeeds "the change is rolled out" roll_out
+  wait_for_observer
+  check_longest_outage service 10 "$start"
   check "n2 has the MTU, the route and the domain" "$(changed n2)" "192.0.2.12/24 192.0.2.1 1400 1 1"
   node off n3; node on n3
   check_eventually 30 "so has n3, after a power cut" "192.0.2.13/24 192.0.2.1 1400 1 1" changed n3

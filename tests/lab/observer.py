@@ -35,18 +35,22 @@ ERRORS = (OSError, http.client.HTTPException)
 
 
 class Api:
-    """A keep-alive connection to the cluster's endpoint, reopened after an error."""
+    """A keep-alive connection to the cluster's endpoint, reopened after an error. A test may replace the token and the CA."""
 
     def __init__(self, directory, timeout=API_TIMEOUT):
-        url = urllib.parse.urlsplit((directory / "server").read_text().strip())
-        context = ssl.create_default_context(cafile=directory / "ca.crt")
-        self.connection = http.client.HTTPSConnection(url.hostname, url.port, timeout=timeout, context=context)
-        self.headers = {"Authorization": f"Bearer {(directory / 'token').read_text().strip()}", "Content-Type": "application/json"}
+        self.directory, self.timeout = directory, timeout
+        self.url = urllib.parse.urlsplit((directory / "server").read_text().strip())
+        self.connection = self.connect()
+
+    def connect(self):
+        context = ssl.create_default_context(cafile=self.directory / "ca.crt")
+        return http.client.HTTPSConnection(self.url.hostname, self.url.port, timeout=self.timeout, context=context)
 
     def call(self, path, body=None):
         """GET the path, or POST the body. Raise OSError unless the status is 2xx."""
+        headers = {"Authorization": f"Bearer {(self.directory / 'token').read_text().strip()}", "Content-Type": "application/json"}
         try:
-            self.connection.request("POST" if body else "GET", path, body and json.dumps(body), self.headers)
+            self.connection.request("POST" if body else "GET", path, body and json.dumps(body), headers)
             response = self.connection.getresponse()
             content = response.read()
             if response.status // 100 != 2:
@@ -54,6 +58,7 @@ class Api:
             return json.loads(content)
         except ERRORS:
             self.connection.close()
+            self.connection = self.connect()
             raise
 
 

@@ -48,11 +48,6 @@ check_workloads() {
   check "a CoreDNS Pod is ready" "$(($(count . ready_pods kube-system k8s-app=kube-dns) > 0))" 1
   check "no cordon is left" "$(cordons)" /
 }
-check_outages() { # SINCE
-  [ "${#PLANES[@]}" = 1 ] || check_longest_outage api 5 "$1"
-  check_longest_outage dns 2 "$1"
-  check_longest_outage service 2 "$1"
-}
 
 # Once a second, creates a Secret through one API server and reads it through the other two. Prints each response to a read as one line.
 cross_read() { # TOKEN STOP-FILE

@@ -48,6 +48,9 @@ impl Kubeadm {
             },
             JobKind::CheckVirtualIp => preflight::run_job(self.host.as_ref(), &job).await,
             JobKind::InstallOs => Box::pin(os_install::run(self, &job, reporter)).await,
+            JobKind::UpdateControlPlanePki | JobKind::UpdateKubeletPki => {
+                Box::pin(self.update_pki(&job, reporter)).await
+            }
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
             JobKind::ReissueKubeletCertificate => Box::pin(self.reissue_kubelet_certificate(&job, reporter)).await,

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io;
-use std::net::{IpAddr, UdpSocket};
+use std::net::IpAddr;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -341,7 +341,7 @@ impl Host for Machine {
     }
 
     fn has_address(&self, address: IpAddr) -> bool {
-        !UdpSocket::bind((address, 0)).is_err_and(|error| error.kind() == io::ErrorKind::AddrNotAvailable)
+        sockets::is_assigned(address)
     }
 
     fn source_towards(&self, address: IpAddr) -> Option<IpAddr> {

@@ -251,5 +251,16 @@ pub(crate) fn source_towards(to: IpAddr) -> Option<IpAddr> {
     socket.local_addr().ok().map(|address| address.ip())
 }
 
+/// Checks whether an interface has `address`. With the sysctl `ip_nonlocal_bind`, which load balancers
+/// often set, any address can be bound, so this also looks up the route.
+pub(crate) fn is_assigned(address: IpAddr) -> bool {
+    match UdpSocket::bind((address, 0)) {
+        Err(error) => error.kind() != io::ErrorKind::AddrNotAvailable,
+        // A secondary IPv4 address is not the source towards itself, but only an assigned one can send.
+        Ok(socket) if address.is_ipv4() => socket.connect((address, 9)).is_ok(),
+        Ok(_) => address.is_unspecified() || source_towards(address) == Some(address),
+    }
+}
+
 #[cfg(test)]
 mod tests;

@@ -31,6 +31,7 @@ mod leases;
 mod leave;
 mod packages;
 mod patch;
+pub(crate) mod pki;
 mod plan;
 mod probe;
 pub(super) mod renewal;
@@ -225,7 +226,7 @@ impl Upgrade<'_> {
         }
         take_over(self.host).await;
         // The staging directory may belong to a failed upgrade that is retried later.
-        if self.is_upgrade() {
+        if self.is_upgrade() && !self.job.kind.updates_pki() {
             self.open_stage()?;
         }
         if self.job.kind == JobKind::RepairControlPlane {
@@ -234,6 +235,9 @@ impl Upgrade<'_> {
             Box::pin(self.recover_runtime()).await?;
             Box::pin(self.resume_restart()).await?;
             Box::pin(self.resume_transaction()).await?;
+        }
+        if self.job.kind.updates_pki() {
+            return Box::pin(self.apply_pki()).await;
         }
         self.checkpoint_tmp_dirs()?;
         let outcome = match self.job.kind {

@@ -25,7 +25,7 @@ pub enum CertificateKind {
     /// The issuing CA's key is not on the machine, so only the owner of that key can renew the
     /// certificate.
     External,
-    /// A CA certificate, which must be rotated manually.
+    /// A CA certificate, which only a CA rotation replaces.
     CertificateAuthority,
 }
 

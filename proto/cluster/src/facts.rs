@@ -192,6 +192,10 @@ fields! {
         kubelet_digest: String = ("", No),
         /// The digest of the host settings that the machine has, also before its join.
         host_digest: String = ("", No),
+        /// The [revision](crate::ca_rotation::Revisions) of the PKI that the control plane has loaded.
+        control_plane_pki: u64 = ("", No),
+        /// The revision of the PKI that the kubelet has loaded.
+        kubelet_pki: u64 = ("", No),
         /// The API servers that the node's kubeconfigs name, each as `HOST:PORT`. Omits the node's
         /// own API server, unless an administrator's kubeconfig names it.
         api_endpoints: Vec<String> = ("", No),

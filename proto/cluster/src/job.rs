@@ -105,6 +105,10 @@ pub enum JobKind {
     PreparePatch,
     /// Installs what `PreparePatch` has downloaded, and reports whether a reboot must follow.
     Patch,
+    /// Gives a control plane the keys of a CA rotation, reissues its certificates and restarts its static Pods.
+    UpdateControlPlanePki,
+    /// Gives a kubelet the CAs of a rotation and a certificate from the current one, and restarts it.
+    UpdateKubeletPki,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -245,7 +249,7 @@ impl JobKind {
             // kubeadm waits 5 minutes for each static Pod, and as long again during a rollback.
             Self::UpgradeEtcd | Self::UpdateControlPlane | Self::Patch => (JobScope::Cluster, 45),
             Self::UpdateKubelet | Self::UpdateKubeconfigs | Self::Reboot => (JobScope::Cluster, 15),
-            Self::RepairControlPlane => (JobScope::Cluster, 15),
+            Self::RepairControlPlane | Self::UpdateControlPlanePki | Self::UpdateKubeletPki => (JobScope::Cluster, 15),
             // A package may build a kernel module.
             Self::PrepareHost | Self::UpdateHost => (JobScope::Cluster, 45),
             // `kubeadm reset` may take 5 minutes, and is tried twice.
@@ -291,6 +295,8 @@ impl JobKind {
             | Self::RestartKubelet
             | Self::UpdateHost
             | Self::Patch
+            | Self::UpdateControlPlanePki
+            | Self::UpdateKubeletPki
             | Self::Reboot => Some(LockKind::ControlPlane),
             _ => None,
         }
@@ -351,6 +357,11 @@ impl JobKind {
     /// Returns whether the job downloads and checks an update, without changing running components.
     pub const fn prepares_update(self) -> bool {
         matches!(self, Self::PrepareImages | Self::PrepareUpdate)
+    }
+
+    /// Returns whether the job applies a rotation of the cluster's CAs.
+    pub const fn updates_pki(self) -> bool {
+        matches!(self, Self::UpdateControlPlanePki | Self::UpdateKubeletPki)
     }
 
     /// Returns whether the job is part of a node's removal from its cluster.

@@ -30,6 +30,7 @@
 
 pub mod addon;
 pub mod artifact;
+pub mod ca_rotation;
 pub mod cause;
 pub mod certificates;
 pub mod check;

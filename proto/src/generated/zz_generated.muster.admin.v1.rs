@@ -1863,6 +1863,9 @@ pub struct Rollout {
     /// The configuration generation that the rollout applies, or 0 if it only upgrades Kubernetes.
     #[prost(uint64, tag = "9")]
     pub generation: u64,
+    /// Whether the rollout applies passes of a CA rotation. Each stage's `version` then names its pass.
+    #[prost(bool, tag = "10")]
+    pub rotates_ca: bool,
 }
 /// Nested message and enum types in `Rollout`.
 pub mod rollout {
@@ -1890,6 +1893,109 @@ pub struct RenewCertificatesRequest {
     /// For the next hour, renew even while other control plane nodes are down or joining.
     #[prost(bool, tag = "3")]
     pub force: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RotateClusterCaRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The cluster's name, ID or unique ID prefix.
+    #[prost(string, tag = "2")]
+    pub cluster: ::prost::alloc::string::String,
+    #[prost(enumeration = "rotate_cluster_ca_request::Mode", tag = "3")]
+    pub mode: i32,
+    /// The keys of a new rotation: "cluster", "etcd", "front-proxy" or "service-account". If empty,
+    /// all that Muster can rotate.
+    #[prost(string, repeated, tag = "4")]
+    pub keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The algorithm of the new keys, such as "ECDSA-P256". If empty, the cluster's keyAlgorithm.
+    #[prost(string, tag = "5")]
+    pub key_algorithm: ::prost::alloc::string::String,
+    /// Evict the Pods that may trust only the old cluster CA, within their disruption budgets.
+    #[prost(bool, tag = "6")]
+    pub restart_pods: bool,
+    /// Run outside the maintenance windows too.
+    #[prost(bool, tag = "7")]
+    pub now: bool,
+    /// The `revision` of the plan that the user has confirmed.
+    #[prost(uint64, tag = "8")]
+    pub revision: u64,
+    /// The `stranded_nodes` of that plan. Any other Node without the new keys stops the rotation.
+    #[prost(string, repeated, tag = "9")]
+    pub stranded_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Nested message and enum types in `RotateClusterCaRequest`.
+pub mod rotate_cluster_ca_request {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Mode {
+        /// Begin a rotation, or continue the unfinished one.
+        Unspecified = 0,
+        /// Likewise, but stop after the trust pass.
+        UntilTrust = 1,
+        /// Likewise, but stop after the reissue pass.
+        UntilReissue = 2,
+        /// Return to the keys that the unfinished rotation began with.
+        Undo = 3,
+        /// Replace the keys without an overlap, which causes an outage.
+        Compromised = 4,
+    }
+    impl Mode {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unspecified => "MODE_UNSPECIFIED",
+                Self::UntilTrust => "MODE_UNTIL_TRUST",
+                Self::UntilReissue => "MODE_UNTIL_REISSUE",
+                Self::Undo => "MODE_UNDO",
+                Self::Compromised => "MODE_COMPROMISED",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "MODE_UNSPECIFIED" => Some(Self::Unspecified),
+                "MODE_UNTIL_TRUST" => Some(Self::UntilTrust),
+                "MODE_UNTIL_REISSUE" => Some(Self::UntilReissue),
+                "MODE_UNDO" => Some(Self::Undo),
+                "MODE_COMPROMISED" => Some(Self::Compromised),
+                _ => None,
+            }
+        }
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CaRotationPlan {
+    /// The passes, warnings and blockers. The `version` of a step is the name of its pass.
+    #[prost(message, optional, tag = "1")]
+    pub rollout: ::core::option::Option<RolloutPlan>,
+    /// The keys that the rotation replaces.
+    #[prost(string, repeated, tag = "2")]
+    pub keys: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The current revision of the cluster's keys.
+    #[prost(uint64, tag = "3")]
+    pub revision: u64,
+    /// Whether these passes distrust keys and complete the rotation.
+    #[prost(bool, tag = "4")]
+    pub completes: bool,
+    /// The Nodes whose kubelets would be refused after these passes.
+    #[prost(string, repeated, tag = "5")]
+    pub stranded_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The number of Pods that `restart_pods` would evict.
+    #[prost(uint32, tag = "6")]
+    pub restartable_pods: u32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemoveEtcdMemberRequest {
@@ -2424,6 +2530,59 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Returns the next passes of a rotation of the cluster's CAs, what blocks them, and what they
+        /// cannot renew. The stream's single message takes a few seconds. Served by voters only.
+        pub async fn plan_ca_rotation(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RotateClusterCaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::CaRotationPlan>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/PlanCaRotation",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ClusterService", "PlanCaRotation"),
+                );
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Starts the passes that PlanCaRotation returns, and returns their operation immediately. One call
+        /// never both reissues and distrusts. Served by voters only. See docs/clusters/rotate-ca.md.
+        pub async fn rotate_cluster_ca(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RotateClusterCaRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.ClusterService/RotateClusterCa",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("muster.admin.v1.ClusterService", "RotateClusterCa"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         /// Returns the steps of a Kubernetes upgrade and anything that blocks it. The server inspects the
         /// cluster first, so the stream's single message takes a few seconds. Served by voters only.
         pub async fn plan_upgrade(
@@ -2690,6 +2849,27 @@ pub mod cluster_service_server {
         async fn renew_certificates(
             &self,
             request: tonic::Request<super::RenewCertificatesRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
+        /// Server streaming response type for the PlanCaRotation method.
+        type PlanCaRotationStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::CaRotationPlan, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Returns the next passes of a rotation of the cluster's CAs, what blocks them, and what they
+        /// cannot renew. The stream's single message takes a few seconds. Served by voters only.
+        async fn plan_ca_rotation(
+            &self,
+            request: tonic::Request<super::RotateClusterCaRequest>,
+        ) -> std::result::Result<
+            tonic::Response<Self::PlanCaRotationStream>,
+            tonic::Status,
+        >;
+        /// Starts the passes that PlanCaRotation returns, and returns their operation immediately. One call
+        /// never both reissues and distrusts. Served by voters only. See docs/clusters/rotate-ca.md.
+        async fn rotate_cluster_ca(
+            &self,
+            request: tonic::Request<super::RotateClusterCaRequest>,
         ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
         /// Server streaming response type for the PlanUpgrade method.
         type PlanUpgradeStream: tonic::codegen::tokio_stream::Stream<
@@ -3357,6 +3537,100 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RenewCertificatesSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/PlanCaRotation" => {
+                    #[allow(non_camel_case_types)]
+                    struct PlanCaRotationSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::ServerStreamingService<
+                        super::RotateClusterCaRequest,
+                    > for PlanCaRotationSvc<T> {
+                        type Response = super::CaRotationPlan;
+                        type ResponseStream = T::PlanCaRotationStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RotateClusterCaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::plan_ca_rotation(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PlanCaRotationSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.ClusterService/RotateClusterCa" => {
+                    #[allow(non_camel_case_types)]
+                    struct RotateClusterCaSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::RotateClusterCaRequest>
+                    for RotateClusterCaSvc<T> {
+                        type Response = super::OperationList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RotateClusterCaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::rotate_cluster_ca(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RotateClusterCaSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

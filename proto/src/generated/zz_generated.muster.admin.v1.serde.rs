@@ -3886,6 +3886,190 @@ impl<'de> serde::Deserialize<'de> for BootRelease {
         deserializer.deserialize_struct("muster.admin.v1.BootRelease", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for CaRotationPlan {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CaRotationPlan", len)?;
+        if let Some(v) = self.rollout.as_ref() {
+            struct_ser.serialize_field("rollout", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("keys", &self.keys)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("completes", &self.completes)?;
+        }
+        if true {
+            struct_ser.serialize_field("strandedNodes", &self.stranded_nodes)?;
+        }
+        if true {
+            struct_ser.serialize_field("restartablePods", &self.restartable_pods)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for CaRotationPlan {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "rollout",
+            "keys",
+            "revision",
+            "completes",
+            "stranded_nodes",
+            "strandedNodes",
+            "restartable_pods",
+            "restartablePods",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Rollout,
+            Keys,
+            Revision,
+            Completes,
+            StrandedNodes,
+            RestartablePods,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "rollout" => Ok(GeneratedField::Rollout),
+                            "keys" => Ok(GeneratedField::Keys),
+                            "revision" => Ok(GeneratedField::Revision),
+                            "completes" => Ok(GeneratedField::Completes),
+                            "strandedNodes" | "stranded_nodes" => Ok(GeneratedField::StrandedNodes),
+                            "restartablePods" | "restartable_pods" => Ok(GeneratedField::RestartablePods),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = CaRotationPlan;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.CaRotationPlan")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CaRotationPlan, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut rollout__ = None;
+                let mut keys__ = None;
+                let mut revision__ = None;
+                let mut completes__ = None;
+                let mut stranded_nodes__ = None;
+                let mut restartable_pods__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Rollout => {
+                            if rollout__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("rollout"));
+                            }
+                            rollout__ = map_.next_value()?;
+                        }
+                        GeneratedField::Keys => {
+                            if keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keys"));
+                            }
+                            keys__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Revision => {
+                            if revision__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("revision"));
+                            }
+                            revision__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Completes => {
+                            if completes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("completes"));
+                            }
+                            completes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::StrandedNodes => {
+                            if stranded_nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("strandedNodes"));
+                            }
+                            stranded_nodes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::RestartablePods => {
+                            if restartable_pods__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restartablePods"));
+                            }
+                            restartable_pods__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(CaRotationPlan {
+                    rollout: rollout__,
+                    keys: keys__.unwrap_or_default(),
+                    revision: revision__.unwrap_or_default(),
+                    completes: completes__.unwrap_or_default(),
+                    stranded_nodes: stranded_nodes__.unwrap_or_default(),
+                    restartable_pods: restartable_pods__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.CaRotationPlan", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for CaStatus {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -22692,6 +22876,9 @@ impl serde::Serialize for Rollout {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Rollout", len)?;
         if true {
             struct_ser.serialize_field("from", &self.from)?;
@@ -22722,6 +22909,9 @@ impl serde::Serialize for Rollout {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("generation", ToString::to_string(&self.generation).as_str())?;
         }
+        if true {
+            struct_ser.serialize_field("rotatesCa", &self.rotates_ca)?;
+        }
         struct_ser.end()
     }
 }
@@ -22742,6 +22932,8 @@ impl<'de> serde::Deserialize<'de> for Rollout {
             "machines_done",
             "machinesDone",
             "generation",
+            "rotates_ca",
+            "rotatesCa",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -22755,6 +22947,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
             Machines,
             MachinesDone,
             Generation,
+            RotatesCa,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -22785,6 +22978,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                             "machines" => Ok(GeneratedField::Machines),
                             "machinesDone" | "machines_done" => Ok(GeneratedField::MachinesDone),
                             "generation" => Ok(GeneratedField::Generation),
+                            "rotatesCa" | "rotates_ca" => Ok(GeneratedField::RotatesCa),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -22813,6 +23007,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                 let mut machines__ = None;
                 let mut machines_done__ = None;
                 let mut generation__ = None;
+                let mut rotates_ca__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::From => {
@@ -22875,6 +23070,12 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::RotatesCa => {
+                            if rotates_ca__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("rotatesCa"));
+                            }
+                            rotates_ca__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Rollout {
@@ -22887,6 +23088,7 @@ impl<'de> serde::Deserialize<'de> for Rollout {
                     machines: machines__.unwrap_or_default(),
                     machines_done: machines_done__.unwrap_or_default(),
                     generation: generation__.unwrap_or_default(),
+                    rotates_ca: rotates_ca__.unwrap_or_default(),
                 })
             }
         }
@@ -23686,6 +23888,323 @@ impl<'de> serde::Deserialize<'de> for RotateCaRequest {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.RotateCaRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for RotateClusterCaRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RotateClusterCaRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("cluster", &self.cluster)?;
+        }
+        if true {
+            let v = rotate_cluster_ca_request::Mode::try_from(self.mode)
+                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.mode)))?;
+            struct_ser.serialize_field("mode", &v)?;
+        }
+        if true {
+            struct_ser.serialize_field("keys", &self.keys)?;
+        }
+        if true {
+            struct_ser.serialize_field("keyAlgorithm", &self.key_algorithm)?;
+        }
+        if true {
+            struct_ser.serialize_field("restartPods", &self.restart_pods)?;
+        }
+        if true {
+            struct_ser.serialize_field("now", &self.now)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("revision", ToString::to_string(&self.revision).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("strandedNodes", &self.stranded_nodes)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "cluster",
+            "mode",
+            "keys",
+            "key_algorithm",
+            "keyAlgorithm",
+            "restart_pods",
+            "restartPods",
+            "now",
+            "revision",
+            "stranded_nodes",
+            "strandedNodes",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Cluster,
+            Mode,
+            Keys,
+            KeyAlgorithm,
+            RestartPods,
+            Now,
+            Revision,
+            StrandedNodes,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "cluster" => Ok(GeneratedField::Cluster),
+                            "mode" => Ok(GeneratedField::Mode),
+                            "keys" => Ok(GeneratedField::Keys),
+                            "keyAlgorithm" | "key_algorithm" => Ok(GeneratedField::KeyAlgorithm),
+                            "restartPods" | "restart_pods" => Ok(GeneratedField::RestartPods),
+                            "now" => Ok(GeneratedField::Now),
+                            "revision" => Ok(GeneratedField::Revision),
+                            "strandedNodes" | "stranded_nodes" => Ok(GeneratedField::StrandedNodes),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = RotateClusterCaRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.RotateClusterCaRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<RotateClusterCaRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut cluster__ = None;
+                let mut mode__ = None;
+                let mut keys__ = None;
+                let mut key_algorithm__ = None;
+                let mut restart_pods__ = None;
+                let mut now__ = None;
+                let mut revision__ = None;
+                let mut stranded_nodes__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cluster => {
+                            if cluster__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cluster"));
+                            }
+                            cluster__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Mode => {
+                            if mode__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("mode"));
+                            }
+                            mode__ = Some(map_.next_value::<rotate_cluster_ca_request::Mode>()? as i32);
+                        }
+                        GeneratedField::Keys => {
+                            if keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keys"));
+                            }
+                            keys__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::KeyAlgorithm => {
+                            if key_algorithm__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyAlgorithm"));
+                            }
+                            key_algorithm__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::RestartPods => {
+                            if restart_pods__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("restartPods"));
+                            }
+                            restart_pods__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Now => {
+                            if now__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("now"));
+                            }
+                            now__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Revision => {
+                            if revision__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("revision"));
+                            }
+                            revision__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::StrandedNodes => {
+                            if stranded_nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("strandedNodes"));
+                            }
+                            stranded_nodes__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(RotateClusterCaRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    cluster: cluster__.unwrap_or_default(),
+                    mode: mode__.unwrap_or_default(),
+                    keys: keys__.unwrap_or_default(),
+                    key_algorithm: key_algorithm__.unwrap_or_default(),
+                    restart_pods: restart_pods__.unwrap_or_default(),
+                    now: now__.unwrap_or_default(),
+                    revision: revision__.unwrap_or_default(),
+                    stranded_nodes: stranded_nodes__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.RotateClusterCaRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for rotate_cluster_ca_request::Mode {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        let variant = match self {
+            Self::Unspecified => "MODE_UNSPECIFIED",
+            Self::UntilTrust => "MODE_UNTIL_TRUST",
+            Self::UntilReissue => "MODE_UNTIL_REISSUE",
+            Self::Undo => "MODE_UNDO",
+            Self::Compromised => "MODE_COMPROMISED",
+        };
+        serializer.serialize_str(variant)
+    }
+}
+impl<'de> serde::Deserialize<'de> for rotate_cluster_ca_request::Mode {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "MODE_UNSPECIFIED",
+            "MODE_UNTIL_TRUST",
+            "MODE_UNTIL_REISSUE",
+            "MODE_UNDO",
+            "MODE_COMPROMISED",
+        ];
+
+        struct GeneratedVisitor;
+
+        impl serde::de::Visitor<'_> for GeneratedVisitor {
+            type Value = rotate_cluster_ca_request::Mode;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                write!(formatter, "expected one of: {:?}", &FIELDS)
+            }
+
+            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
+                    })
+            }
+
+            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                i32::try_from(v)
+                    .ok()
+                    .and_then(|x| x.try_into().ok())
+                    .ok_or_else(|| {
+                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
+                    })
+            }
+
+            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
+            where
+                E: serde::de::Error,
+            {
+                match value {
+                    "MODE_UNSPECIFIED" => Ok(rotate_cluster_ca_request::Mode::Unspecified),
+                    "MODE_UNTIL_TRUST" => Ok(rotate_cluster_ca_request::Mode::UntilTrust),
+                    "MODE_UNTIL_REISSUE" => Ok(rotate_cluster_ca_request::Mode::UntilReissue),
+                    "MODE_UNDO" => Ok(rotate_cluster_ca_request::Mode::Undo),
+                    "MODE_COMPROMISED" => Ok(rotate_cluster_ca_request::Mode::Compromised),
+                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                }
+            }
+        }
+        deserializer.deserialize_any(GeneratedVisitor)
     }
 }
 impl serde::Serialize for RotateDataKeyRequest {

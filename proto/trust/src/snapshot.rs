@@ -63,7 +63,8 @@ pub enum SnapshotError {
 }
 
 /// Returns the hashes of the public keys in a PEM file of certificates or public keys.
-fn public_keys(pem: &[u8]) -> BTreeSet<[u8; 32]> {
+#[must_use]
+pub fn public_keys(pem: &[u8]) -> BTreeSet<[u8; 32]> {
     let certified = CertificateDer::pem_slice_iter(pem).flatten().flat_map(|der| Pin::of_certificate(&der));
     let bare = SubjectPublicKeyInfoDer::pem_slice_iter(pem).flatten().map(|der| Pin::from_spki(&der));
     certified.chain(bare).map(|pin| *pin.as_bytes()).collect()

@@ -54,6 +54,7 @@ pub(super) async fn run(
         ClusterCommand::Renew { name, force, no_wait } => {
             certificate_renewal::run(name.as_deref().or(chosen), (force, no_wait), session, console).await?
         }
+        ClusterCommand::RotateCa(args) => Box::pin(crate::ca_rotation::run(&args, chosen, session, console)).await?,
         ClusterCommand::Upgrade(args) => Box::pin(rollout::upgrade(&args, chosen, session, console)).await?,
         ClusterCommand::Cancel { name, yes } => {
             Box::pin(rollout::cancel(name.as_deref().or(chosen), yes, session, console)).await?

@@ -31,6 +31,7 @@ mod artifact;
 mod audit;
 mod backup;
 mod bundle;
+mod ca_rotation;
 mod certificate_renewal;
 pub mod client;
 pub mod cluster;

@@ -25,7 +25,7 @@ mod request;
 pub use anchors::{CurrentAnchors, FleetAnchors};
 pub use certificate::{certificates_to_pem, key_to_pem, not_after_ms};
 pub use cluster::{CertificateAuthority as ClusterCa, ClusterPki, PkiFile, file};
-pub use cluster_client::{ClientTerms, LINK_LIFETIME_MS, issue_for_link, issue_for_request, issue_until};
+pub use cluster_client::{ClientTerms, LINK_LIFETIME_MS, cross_sign, issue_for_link, issue_for_request, issue_until};
 pub use error::PkiError;
 pub use fleet::{CertificateAuthority, FleetParts, FleetPki, NewFleet, Successor};
 pub use import::{

@@ -50,6 +50,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (CLUSTERS, Admin, Own, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
     (CLUSTERS, Admin, Own, "TakeEtcdSnapshot ExportEtcdSnapshot PinEtcdSnapshot RestoreCluster AcceptEtcdData"),
     (CLUSTERS, Admin, Own, "PlanUpgrade UpgradeCluster PauseMaintenance ResumeMaintenance"),
+    (CLUSTERS, Admin, Own, "PlanCaRotation RotateClusterCa"),
     (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
     (NODES, Viewer, Own, "ListNodes FollowLogs"),
     (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),

@@ -48,6 +48,7 @@ muster_proto::impl_service!(
     /// Clusters, their rollouts and their etcd.
     impl ClusterService for Admin {
         type PlanUpgradeStream = ResponseStream<RolloutPlan>;
+        type PlanCaRotationStream = ResponseStream<CaRotationPlan>;
         type RestoreClusterStream = ResponseStream<RestorePlan>;
         type TakeEtcdSnapshotStream = ResponseStream<EtcdSnapshot>;
         type ExportEtcdSnapshotStream = ResponseStream<EtcdSnapshotPart>;
@@ -89,6 +90,17 @@ muster_proto::impl_service!(
 
         async fn renew_certificates(&self, request: Request<RenewCertificatesRequest>) -> RpcResult<OperationList> {
             certificate_renewal::api::renew(&self.server, confine(&self.server, request)?).await
+        }
+
+        async fn plan_ca_rotation(
+            &self,
+            request: Request<RotateClusterCaRequest>,
+        ) -> RpcResult<ResponseStream<CaRotationPlan>> {
+            crate::ca_rotation::api::plan(&self.server, confine(&self.server, request)?)
+        }
+
+        async fn rotate_cluster_ca(&self, request: Request<RotateClusterCaRequest>) -> RpcResult<OperationList> {
+            Box::pin(crate::ca_rotation::api::rotate(&self.server, confine(&self.server, request)?)).await
         }
 
         async fn restore_cluster(

@@ -158,6 +158,9 @@ pub fn warnings(cluster: &Cluster, now_ms: u64) -> Vec<String> {
         ));
     }
     warnings.extend(shared_cas(cluster));
+    warnings.extend(
+        cluster.unfinished_rotation().filter(|_| cluster.rolling_rotation().is_none()).map(|why| why.to_string()),
+    );
     warnings.extend(credentials_warning(cluster, now_ms));
     if !cluster.configuration.is_changing_endpoint() {
         warnings.extend(cluster.why_endpoint_is_needed().map(|why| why.to_string()));

@@ -33,7 +33,10 @@ pub async fn check_restorable(server: &Server, cluster: &ClusterId, number: u64)
     let ca = preamble.file(&format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"));
     let mut stored = plaintext.cluster.certificates.iter().filter(|it| it.name == CA_CRT);
     // A simulated machine has no PKI.
-    if !(plaintext.snapshot.content.simulated || stored.any(|it| share_public_key(it.pem.as_bytes(), ca))) {
+    if !(plaintext.snapshot.content.simulated
+        || crate::ca_rotation::keys::has_retired_ca(&plaintext.cluster, ca)
+        || stored.any(|it| share_public_key(it.pem.as_bytes(), ca)))
+    {
         return Err(refused(format!(
             "is from another cluster, or the CA was replaced manually (its ca.crt has no public key in common with \
              the CA of cluster {name})"

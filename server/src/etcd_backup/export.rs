@@ -56,12 +56,12 @@ impl Export {
             .await?;
         let (mut preamble, rest) = plaintext.read_preamble().await?;
         let (stored, rendered) = payload::restore::render(server, &plaintext.cluster, &snapshot)?;
-        // A simulated machine has no files.
-        if preamble.files.is_empty() {
-            preamble
-                .files
-                .extend(stored.into_iter().map(|it| (it.path, HostFile { mode: it.mode, content: it.content })));
-        }
+        // A simulated machine has no files, and the snapshot's own copies of rotated keys may be retired.
+        let is_simulated = preamble.files.is_empty();
+        let stored = stored
+            .into_iter()
+            .filter(|it| is_simulated || payload::pki_files::is_rotated(&plaintext.cluster, &it.path));
+        preamble.files.extend(stored.map(|it| (it.path, HostFile { mode: it.mode, content: it.content })));
         let mut first = entries(&preamble, &kubeadm_yaml(&rendered, &preamble), snapshot.taken_ms / 1000)?;
         // From the contents of `etcd.db` on, the export is identical to the stored archive.
         first.extend_from_slice(&rest);

@@ -3,7 +3,7 @@
 
 use std::io;
 
-use muster_cluster::restore::SnapshotInfo;
+use muster_cluster::{ca_rotation::SigningKey, restore::SnapshotInfo};
 use muster_kubeadm::config::DEFAULT_CERTIFICATES_DIR;
 use muster_secrets::{
     backup::{BackupKey, Encryptor},
@@ -14,9 +14,6 @@ use muster_trust::{
     sealing::SealingPrivateKey,
     snapshot::{ArchiveReader, Preamble, SnapshotError, decrypt_chunk, public_keys_digest},
 };
-
-/// The PKI files whose public keys Muster stores.
-const PUBLIC_KEY_FILES: [&str; 4] = ["ca.crt", "front-proxy-ca.crt", "etcd/ca.crt", SA_PUB];
 
 /// The state of one snapshot's verification.
 pub(super) struct Verifier {
@@ -66,6 +63,13 @@ impl Verifier {
             let in_use = self.preamble.file(&format!("{DEFAULT_CERTIFICATES_DIR}/{name}"));
             public_keys_digest(in_use) != public_keys_digest(stored(name).as_bytes())
         };
-        PUBLIC_KEY_FILES.into_iter().filter(is_stale).map(str::to_owned).collect()
+        // During a rotation, a node may be one pass behind.
+        let keys = [SigningKey::Cluster, SigningKey::FrontProxy, SigningKey::Etcd, SigningKey::ServiceAccount];
+        keys.into_iter()
+            .filter(|key| !cluster.is_rotating(*key))
+            .map(SigningKey::public_file)
+            .filter(is_stale)
+            .map(str::to_owned)
+            .collect()
     }
 }

@@ -194,6 +194,8 @@ fn check(cluster: &Cluster, role: Role, params: &JoinCommandParams) -> Result<()
             "Muster does not have the keys of cluster {name}, so kubeadm-certs can't be uploaded; import its whole \
              PKI"
         )
+    } else if let Some(why) = cluster.unfinished_rotation().filter(|_| role == Role::ControlPlane) {
+        why.to_string()
     } else if role == Role::ControlPlane && !cluster.workers_only.is_empty() {
         format!("no control plane can join cluster {name}: {}", cluster.workers_only)
     } else if role == Role::ControlPlane && cluster.configuration.is_changing_endpoint() {

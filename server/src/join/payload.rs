@@ -8,7 +8,7 @@ mod host;
 mod init;
 mod join;
 mod node_inputs;
-mod pki_files;
+pub(crate) mod pki_files;
 pub(crate) mod restore;
 mod restore_job;
 
@@ -75,6 +75,7 @@ struct Records {
 /// Checks whether a job has a payload.
 pub(super) fn is_needed(job: &Job) -> bool {
     job.kind.is_join_call()
+        || job.kind.updates_pki()
         || matches!(job.kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore | JobKind::PrepareHost)
         || configuration::target(&job.input).is_some()
 }
@@ -88,6 +89,7 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
         return configuration::render(server, &records, target);
     }
     let mut payload = match records.job.kind {
+        kind if kind.updates_pki() => pki_files::rotation(server, &records.cluster, kind),
         JobKind::Init => init::render(server, &records),
         JobKind::Adopt => Ok(restore::adopt(&records.cluster)),
         JobKind::PrepareRestore | JobKind::Restore => restore_job::render(server, &records),
@@ -97,6 +99,7 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
     // Later steps of a join must not mix in a generation that was published since the first one.
     if records.job.kind.begins_join() || records.job.kind == JobKind::Adopt {
         payload.files.extend(configuration::initial_files(server, &records)?);
+        payload.files.extend(pki_files::initial_revisions(&records.cluster));
     }
     Ok(payload)
 }

@@ -156,13 +156,13 @@ pub(crate) fn destinations(state: &State, cluster: &Cluster) -> Vec<Destination>
 }
 
 /// Returns the destination of the API server on a joined control plane.
-pub(super) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
+pub(crate) fn api_server(cluster: &Cluster, node: &Node) -> Destination {
     Destination::on(cluster, node, api_port(&cluster.spec.kubeadm), TunnelTarget::ApiServer, API_SERVER_NAME)
 }
 
-/// Returns the revision of the cluster's kubeconfig, its endpoint, and whether it is simulated. A
-/// cached [`Access`] must be recreated when any of these changes.
-pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool) {
+/// Returns the revision of the cluster's kubeconfig, its endpoint, whether it is simulated, and the
+/// revision of its keys. A cached [`Access`] must be recreated when any of these changes.
+pub(super) fn inputs(state: &State, cluster: &Cluster) -> (Option<u64>, String, bool, u64) {
     let revision = cluster.credentials.as_ref().map(|credentials| credentials.secret.revision);
-    (revision, cluster.endpoint().to_owned(), is_simulated(state, cluster))
+    (revision, cluster.endpoint().to_owned(), is_simulated(state, cluster), cluster.pki.revisions.control_plane)
 }

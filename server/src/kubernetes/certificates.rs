@@ -100,7 +100,8 @@ async fn end_window(server: &Server, cluster: &Cluster) -> Result<(), LinkError>
     }
 }
 
-fn next_key(server: &Server, cluster: &ClusterId) -> anyhow::Result<ReplaceCertificateKey> {
+/// Generates and seals a new certificate key.
+pub(crate) fn next_key(server: &Server, cluster: &ClusterId) -> anyhow::Result<ReplaceCertificateKey> {
     let key = CertificateKey::generate().map_err(|err| anyhow!(err))?;
     let sealer = &server.keys()?.sealer;
     let certificate_key = Secret::CertificateKey(cluster).seal(sealer, 1, key.expose().expose().as_bytes())?;

@@ -118,7 +118,7 @@ impl From<Stopped> for LinkError {
 }
 
 /// Converts [`LinkError::Absent`] to `None`.
-pub(super) fn optional<T>(result: Result<T, LinkError>) -> Result<Option<T>, LinkError> {
+pub(crate) fn optional<T>(result: Result<T, LinkError>) -> Result<Option<T>, LinkError> {
     match result {
         Err(LinkError::Absent) => Ok(None),
         found => found.map(Some),

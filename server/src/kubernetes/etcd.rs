@@ -20,7 +20,7 @@ use muster_state::{
 };
 
 use self::client::EtcdError;
-pub(crate) use self::observer::{Observed, Observer};
+pub(crate) use self::observer::{Observed, Observer, probe};
 use super::{etcd_data, health, task::Shared};
 use crate::{context::Server, store::ProposeError};
 

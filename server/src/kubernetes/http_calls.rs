@@ -260,11 +260,21 @@ pub(super) fn parse_list<T: DeserializeOwned>(mut list: Value) -> Result<(Vec<T>
 pub(crate) async fn for_each<T: DeserializeOwned>(
     client: &Client,
     path: &str,
+    visit: impl FnMut(&T),
+) -> Result<(), LinkError> {
+    for_each_as(client, path, JSON, visit).await
+}
+
+/// Lists objects like [`for_each`], using `accept` as the media type.
+pub(crate) async fn for_each_as<T: DeserializeOwned>(
+    client: &Client,
+    path: &str,
+    accept: &str,
     mut visit: impl FnMut(&T),
 ) -> Result<(), LinkError> {
     let mut next = String::new();
     for _ in 0..PAGES_MAX {
-        let page = find(client, &format!("{path}&limit={PAGE_SIZE}{next}")).await?.unwrap_or_default();
+        let page = find_as(client, &format!("{path}&limit={PAGE_SIZE}{next}"), accept).await?.unwrap_or_default();
         let (objects, metadata) = parse_list::<T>(page)?;
         objects.iter().for_each(&mut visit);
         match or_empty(&metadata.continue_) {

@@ -32,7 +32,7 @@ use super::{
     task::Shared,
     token_drift, tokens,
 };
-use crate::{addons, maintenance};
+use crate::{addons, ca_rotation, maintenance};
 
 /// The interval between checks that the API server is ready and accepts Muster's credentials.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -163,6 +163,7 @@ impl Link<'_> {
                 Box::pin(maintenance::kubernetes::publish::reconcile(&client, server, id)),
                 Box::pin(maintenance::kubernetes::probe::reconcile(&client, server, id)),
                 Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),
+                Box::pin(ca_rotation::kubernetes::restart_restored_pods(server, id)),
                 Box::pin(heartbeat(shared, &access, &client)),
                 Box::pin(only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired)))),
                 Box::pin(async {
@@ -205,6 +206,9 @@ impl Link<'_> {
         }
         // An API server without etcd still resumes a watch, which must not count as connected.
         rbac_install::check(&connected.api.client).await?;
+        Box::pin(ca_rotation::kubernetes::on_connect(&self.shared.server, cluster))
+            .await
+            .map_err(LinkError::failing)?;
         Ok(connected)
     }
 }

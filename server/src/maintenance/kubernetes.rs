@@ -7,7 +7,7 @@ pub(crate) mod drain;
 pub(crate) mod encryption;
 pub(crate) mod gates;
 pub(crate) mod plan;
-mod pod;
+pub(crate) mod pod;
 pub(crate) mod preflight;
 pub(crate) mod probe;
 pub(crate) mod publish;

@@ -175,6 +175,7 @@ fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
         began: timestamp(upgrade.began_ms),
         ended: timestamp(upgrade.ended_ms),
         cancelled: upgrade.cancelled,
+        rotates_ca: upgrade.rotation.is_some(),
         generation: upgrade.last_generation,
         machines: count(machines, |machine| {
             machine.result != UpdateResult::None || machine.needs.contains(JobKind::UpdateKubelet)
@@ -241,6 +242,7 @@ impl WaitFormatter<'_> {
             Wait::Publication | Wait::PublicationFailed => {
                 match cluster.maintenance.running().map(|it| &it.publication) {
                     Some(Publication::Waiting(what) | Publication::Failed(what)) if !what.is_empty() => what.clone(),
+                    _ if cluster.pki.rotation.is_some() => self.through_link("verifying the keys"),
                     _ => self.through_link("updating kubeadm's ConfigMaps"),
                 }
             }
@@ -333,8 +335,10 @@ impl WaitFormatter<'_> {
     fn budget(&self, pool: usize) -> String {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
         let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.availability.is_down());
-        let others =
-            down().filter(|(_, machine)| !machine.is_in_cycle()).take(LISTED_NAMES_MAX).map(|(node, machine)| {
+        let others = down()
+            .filter(|(node, it)| !it.is_in_cycle() && (node.maintenance_job().is_none() || node.attached.is_none()))
+            .take(LISTED_NAMES_MAX)
+            .map(|(node, machine)| {
                 let why = match (node.disconnection(), machine.cycle) {
                     _ if machine.result == UpdateResult::LeftBehind => "left behind",
                     (_, Some(_)) => "drained",
@@ -366,6 +370,9 @@ impl WaitFormatter<'_> {
             Wait::Failed(at) if self.maintenance_plan.view.machines[at].leaving.is_some() => {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("`muster logs {node}`, and once it is fixed: `muster node remove {node}`")
+            }
+            Wait::Failed(_) | Wait::PublicationFailed | Wait::NodeAhead if self.cluster.pki.rotation.is_some() => {
+                format!("fix the problem, then: `muster cluster rotate-ca {}`", self.cluster.spec.name)
             }
             Wait::Failed(at) if has_local_changes(at) => format!(
                 "to print the lines that keep the local changes: `muster cluster describe {}`; --overwrite-drift discards them",

@@ -70,7 +70,7 @@ impl<'a> Renderer<'a> {
 
     fn add_progress(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         match operation.kind {
-            Kind::Upgrade | Kind::ConfigurationChange => self.rollout(wire, cluster),
+            Kind::Upgrade | Kind::ConfigurationChange | Kind::CaRotation => self.rollout(wire, cluster),
             Kind::Drain | Kind::Reboot | Kind::Uncordon | Kind::Removal => self.cycles(wire, cluster, operation),
             Kind::Patch => self.patch(wire, cluster, operation),
             Kind::CertificateRenewal => self.renewal(wire, cluster, operation),
@@ -101,7 +101,11 @@ impl<'a> Renderer<'a> {
         let pass =
             if stage.generation == 0 { stage.version.clone() } else { format!("generation {}", stage.generation) };
         let count = format!(", {} of {} machines", rollout.machines_done, rollout.machines);
-        wire.stage = format!("{pass}: {}{}", stage.name, if stage.name == "kubelets" { &count } else { "" });
+        wire.stage = format!(
+            "{pass}: {}{}",
+            stage.name,
+            if stage.name == "kubelets" && !rollout.rotates_ca { &count } else { "" }
+        );
     }
 
     fn cycles(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {

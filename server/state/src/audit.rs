@@ -91,6 +91,12 @@ impl Action {
             Command::StartRollout(it) => msg::upgrade_target(&cluster(&it.cluster), &it.describe()),
             Command::ControlMaintenance(it) => msg::action_on_cluster(&it.action, &cluster(&it.cluster)),
             Command::MaintainNodes(it) => it.describe(state),
+            Command::RotateClusterCa(it) => it.describe(&cluster(&it.cluster)),
+            Command::AdvanceMaintenance(it) => {
+                let ending =
+                    state.clusters.get(&it.cluster).filter(|_| it.next == crate::command::MaintenanceMove::EndRun);
+                msg::rotation_pass_of(&ending?.rotation_pass()?, &cluster(&it.cluster))
+            }
             Command::ReleaseLock(it) => msg::held_lock(&it.kind, &cluster(&it.cluster), &node(&it.holder)),
             Command::Release(it) => {
                 by = it.caller.to_message();
@@ -150,7 +156,6 @@ impl Action {
             | Command::RecordLabels(_)
             | Command::RecordDriftCheck(_)
             | Command::RecordClusterVersion(_)
-            | Command::AdvanceMaintenance(_)
             | Command::AdvanceInstall(_)
             | Command::AdvanceRestore(_)
             | Command::CheckUpdate(_)

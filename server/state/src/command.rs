@@ -271,10 +271,12 @@ commands! {
     SetBmc: Adds -> (),
     RequestPower: Spares -> (),
     AdvancePower: Spares -> (),
+    RotateClusterCa: Spares -> (),
 }
 
 pub use crate::addons::commands::{RecordAddon, SetAddons};
 pub use crate::artifacts::commands::{AddArtifact, DeleteArtifact, RecordArtifactCopies};
+pub use crate::ca_rotation::commands::{RotateClusterCa, RotationAction};
 pub use crate::certificate_renewal::commands::RenewCertificates;
 pub use crate::clusters::commands::Applied;
 pub use crate::clusters::commands::DeleteCluster;

@@ -295,6 +295,8 @@ impl State {
             && record.running().is_some_and(|it| it.publication == commands::Publication::Done);
         if cluster.restore.as_ref().is_some_and(|restore| restore.holds_joins) {
             Some(msg::restore_holds_joins(&cluster.spec.name))
+        } else if let Some(why) = cluster.unfinished_rotation().or_else(|| self.why_keys_are_stale(cluster)) {
+            Some(why)
         } else if cluster.configuration.is_changing_endpoint() {
             Some(msg::waiting_for_endpoint(&cluster.spec.kubernetes.endpoint))
         } else if let Some(why) = cluster.why_endpoint_is_needed().or_else(|| cluster.why_learner_lacks_space()) {
@@ -356,6 +358,7 @@ impl State {
         if !configuration.pending.is_empty()
             || last.is_some_and(|last| last.ended_ms == 0 || last.cancelled)
             || cluster.safety_pause().is_some()
+            || cluster.pki.rotation.is_some()
             || self.nodes_ahead(cluster).next().is_some()
         {
             return false;
@@ -379,7 +382,7 @@ impl State {
         } else if let Some(rollout) = record.running() {
             let what = match rollout.generation() {
                 Some(_) => format!("generation {number}"),
-                None => rollout.to().to_owned(),
+                None => rollout.target().to_string(),
             };
             let condition = if self.has_failed_rollout(cluster) {
                 Condition::new(False, "RolloutStopped", format!("the rollout of {what} has stopped"))

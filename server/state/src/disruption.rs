@@ -108,6 +108,8 @@ impl Disruption {
             K::RenewCertificates | K::ReconcileControlPlane | K::RepairControlPlane => Some(Self::RestartControlPlane),
             K::UpgradeEtcd | K::UpdateControlPlane => Some(Self::RestartControlPlane),
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
+            K::UpdateControlPlanePki => Some(Self::RestartControlPlane),
+            K::UpdateKubeletPki => Some(Self::RestartKubelet),
             K::UpdateHost => Some(Self::ConfigureHost),
             K::Reboot => Some(Self::PowerOff),
             K::Decommission | K::InstallOs => Some(Self::Wipe),

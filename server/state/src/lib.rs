@@ -37,6 +37,7 @@
 mod addons;
 mod artifacts;
 pub mod audit;
+pub mod ca_rotation;
 mod certificate_renewal;
 pub mod clusters;
 pub mod command;

@@ -219,7 +219,7 @@ impl Cluster {
     /// out, or `None` while that is unknown.
     pub fn etcd_verdict(&self) -> Option<EtcdVerdict> {
         let upgrade = self.maintenance.running()?;
-        if self.spec.has_external_etcd() || upgrade.generation().is_some() {
+        if self.spec.has_external_etcd() || upgrade.release().is_none() {
             return Some(EtcdVerdict::Fit);
         }
         Some(self.inspection_since(upgrade.inspection_from_ms)?.etcd_verdict(upgrade.version()))

@@ -80,6 +80,7 @@ pub(crate) mod msg {
         addons::messages::*,
         artifacts::messages::*,
         audit::messages::*,
+        ca_rotation::messages::*,
         certificate_renewal::messages::*,
         clusters::messages::*,
         configuration::messages::*,
@@ -110,6 +111,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         crate::artifacts::messages::render,
         audit::messages::render,
         fleet::messages::render,
+        crate::ca_rotation::messages::render,
         certificate_renewal::messages::render,
         clusters::messages::render,
         common::render,
@@ -262,6 +264,7 @@ macro_rules! data {
 }
 
 data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
+data!("{}": muster_cluster::ca_rotation::SigningKey, crate::ca_rotation::record::RotationPass);
 data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, Role);
 data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
 data!("{}": crate::operation::Kind, crate::power::record::PowerState);

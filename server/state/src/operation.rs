@@ -60,12 +60,14 @@ pub enum Kind {
     Provision,
     /// The removal of nodes, and the provisioning of their machines.
     Reinstall,
+    /// A rollout that applies passes of a rotation of the cluster's CAs.
+    CaRotation,
 }
 
 impl Kind {
     fn work(self) -> &'static dyn Work {
         match self {
-            Self::Upgrade | Self::ConfigurationChange => &maintenance::operation::Rollout,
+            Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &maintenance::operation::Rollout,
             Self::Drain => &maintenance::operation::Drain,
             Self::Reboot => &maintenance::operation::Reboot,
             Self::Uncordon => &maintenance::operation::Uncordon,

@@ -326,6 +326,10 @@ impl State {
             return Some(msg::node_is_being_removed());
         } else if self.clusters.get(&place.cluster)?.nodes_to_delete.contains(&place.name) {
             return Some(msg::join_waits_for_deletion());
+        } else if self.clusters.get(&place.cluster)?.rotation_pass()
+            == Some(crate::ca_rotation::record::RotationPass::Replace)
+        {
+            return self.clusters.get(&place.cluster)?.unfinished_rotation();
         }
         let is_replaced = |old: &&Node| {
             let replacement = old.maintenance.removal.as_ref().and_then(|removal| removal.replacement.as_ref());

@@ -52,6 +52,7 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
         _ if condition.status() == Status::Unknown => format!("the health of {name} is unknown"),
         (Type::CertificatesValid, "Expired") => format!("certificates of {name} have expired{on}"),
         (Type::CertificatesValid, "CAExpired") => format!("a CA of {name} has expired"),
+        (Type::CertificatesValid, "StaleKeys") => format!("Muster has retired keys of {name}"),
         (Type::CertificatesValid, "CAExpiring" | "CAExpiresSoon") => format!("a CA of {name} is going to expire"),
         (Type::CertificatesValid, "ManualRenewalDue") => {
             format!("certificates of {nodes} in {name} must be renewed by hand")
@@ -275,10 +276,11 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
 }
 
 fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
+    let name = cluster.spec.as_ref().map_or("", |spec| &spec.name);
     let next = match condition.reason.as_str() {
-        "CAExpired" | "CAExpiring" | "CAExpiresSoon" => {
-            "replace it as Kubernetes describes in \"Manual Rotation of CA Certificates\"; Muster does not do that"
-        }
+        "CAExpiring" | "CAExpiresSoon" => &format!("replace it: `muster cluster rotate-ca {name}`"),
+        "CAExpired" => &format!("replace it without an overlap: `muster cluster rotate-ca {name} --compromised`"),
+        "StaleKeys" => "restore a backup of the fleet from after the rotation (docs/clusters/rotate-ca.md)",
         "ManualRenewalDue" => {
             "to list them: `muster describe node NAME`; have their CA sign new ones (docs/clusters/certificates.md)"
         }

@@ -31,6 +31,7 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
     let (maintenance, name) = (cluster.maintenance.as_ref()?, cluster_name(cluster));
     let work = match show::running_rollout(cluster) {
         Some(rollout) if show::is_upgrade(rollout) => "upgrade",
+        Some(rollout) if rollout.rotates_ca => "CA rotation",
         Some(_) => "rollout",
         None => "maintenance",
     };

@@ -61,7 +61,7 @@ pub fn running_rollout(cluster: &Cluster) -> Option<&Rollout> {
 
 /// Checks whether a rollout upgrades Kubernetes, rather than only changing the configuration.
 pub fn is_upgrade(rollout: &Rollout) -> bool {
-    rollout.generation == 0 || rollout.from != rollout.to
+    !rollout.rotates_ca && (rollout.generation == 0 || rollout.from != rollout.to)
 }
 
 /// Returns the past participle for what a rollout does to a cluster: `upgraded` or `reconfigured`.

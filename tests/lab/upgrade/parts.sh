@@ -27,7 +27,7 @@ listed() { local n; for n; do printf '{ name: %s, address: 192.0.2.1%s }, ' "$n"
 # Gives all control planes another etcd under the name of kubeadm's image.
 replace_etcd_image() { # newer|older
   local name
-  "$HERE/prepare/images/pack.py" "$WORK/etcd.tar" "$(image etcd)" "/usr/local/bin/etcd=$K8S_LAB/../tools/etcd-$1"
+  "$HERE/prepare/images/pack.py" "$WORK/etcd.tar" "$(image etcd)" "/usr/local/bin/etcd=$K8S_LAB/../tools/etcd-$1" "/usr/local/bin/etcdutl=$K8S_LAB/bin/etcdutl"
   for name in "${PLANES[@]}"; do import_image "$name" "$WORK/etcd.tar"; done
 }
 
@@ -90,4 +90,10 @@ sign_repository() { # DIRECTORY VERSION
   key="{ url: \"http://192.0.2.1:8000/key.asc\", sha256: \"$(sha256sum <"$WORK/repository/key.asc" | cut -d' ' -f1)\" }"
   # shellcheck disable=SC2034 # for the caller
   REPOSITORY="{ url: \"http://192.0.2.1:8000/v{minor}/{format}/\", signingKey: $key }"
+}
+
+check_outages() { # SINCE
+  [ "${#PLANES[@]}" = 1 ] || check_longest_outage api 5 "$1"
+  check_longest_outage dns 2 "$1"
+  check_longest_outage service 2 "$1"
 }

@@ -1,4 +1,4 @@
-//! Tests certificate renewal on simulated control planes with the real binaries.
+//! Tests certificate renewal and CA rotation on simulated control planes with the real binaries.
 
 use anyhow::{Result, ensure};
 use muster_tests::{ClusterFile, MEDIUM_TIMEOUT, Server, eventually};
@@ -59,5 +59,35 @@ fn control_planes_renew_their_certificates_one_at_a_time() -> Result<()> {
     for pair in done.windows(2) {
         ensure!(time(&pair[0], "finished")? <= time(&pair[1], "created")?, "{pair:?}");
     }
+    Ok(())
+}
+
+#[test]
+fn ca_rotation_stops_between_passes_and_can_be_undone() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let lines = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).apply(&server)?;
+    let mut machine = server.machine("cp1")?;
+    machine.paste(&lines[0].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "ready"])?;
+    let rotate = |options: &[&str]| server.done(&[&["cluster", "rotate-ca", "prod", "--yes"], options].concat());
+    let pins = || -> Result<Vec<String>> {
+        let json = server.done(&["get", "clusters", "prod", "-o", "json"])?;
+        Ok(json.split('"').filter(|word| word.starts_with("sha256:")).map(str::to_owned).collect())
+    };
+    let before = pins()?;
+    ensure!(!before.is_empty());
+
+    rotate(&["--keys", "cluster", "--until", "trust"])?;
+    let other = server.muster(&["cluster", "rotate-ca", "prod", "--yes", "--keys", "etcd"])?;
+    ensure!(other.code != 0 && other.stderr.contains("has other keys"), "{other:?}");
+    // The standby key must follow a new data key.
+    server.done(&["seal", "rotate"])?;
+    rotate(&["--until", "reissue"])?;
+    ensure!(pins()? != before);
+    rotate(&["--undo"])?;
+    ensure!(pins()? == before);
+
+    rotate(&["--compromised"])?;
+    ensure!(pins()?.iter().all(|pin| !before.contains(pin)));
     Ok(())
 }

@@ -4,6 +4,7 @@
 //! is needed, and `Boots=v1.37.0` sets the Kubernetes version that runs after a reboot.
 
 use muster_cluster::Cause;
+use muster_cluster::ca_rotation::Revisions;
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use muster_common::files;
 use serde::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use serde_json::json;
 
 use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;
+use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{Job, JobReporter};
 use crate::preflight::{Finding, Preflight};
 use crate::report::Failure;
@@ -21,6 +23,7 @@ struct Versions {
     kubelet: String,
     api_server: String,
     has_new_etcd: bool,
+    pki: Revisions,
 }
 
 impl Simulator {
@@ -43,7 +46,8 @@ impl Simulator {
     }
 
     pub(super) fn add_upgrades_to(&self, report: &mut Preflight) {
-        let Versions { kubelet, api_server, .. } = self.versions();
+        let Versions { kubelet, api_server, pki, .. } = self.versions();
+        (report.control_plane_pki, report.kubelet_pki) = (pki.control_plane, pki.kubelet);
         if !kubelet.is_empty() {
             (report.kubeadm_version, report.kubectl_version) = (kubelet.clone(), kubelet.clone());
             (report.kubelet_version, report.api_server_version) = (kubelet, api_server);
@@ -60,6 +64,7 @@ impl Simulator {
             return Err(Failure::untouched(Cause::DiskFull, "simulated failure: no space left on device"));
         }
         let target = || job.argument.update_target().cloned().unwrap_or_default();
+        let pki = || DesiredPki::of(&job.payload).map(|pki| pki.update.revisions).unwrap_or_default();
         let mut versions = self.versions();
         match (job.kind, self.fault_value("Boots=")) {
             // A configuration change keeps all versions.
@@ -69,6 +74,8 @@ impl Simulator {
                 versions.kubelet = self.fault_value("Runs=").unwrap_or_else(|| job.kubernetes_version.clone());
                 versions.api_server = if target().control_plane { versions.kubelet.clone() } else { String::new() };
             }
+            (JobKind::UpdateControlPlanePki, _) => versions.pki.control_plane = pki().control_plane,
+            (JobKind::UpdateKubeletPki, _) => versions.pki.kubelet = pki().kubelet,
             (JobKind::UpgradeEtcd, _) => versions.has_new_etcd = true,
             (JobKind::UpdateControlPlane, _) => versions.api_server = target().version,
             (JobKind::UpdateKubelet, _) => versions.kubelet = target().version,

@@ -177,3 +177,21 @@ fn listening_port_is_detected_as_in_use() {
     };
     assert!([(); 10].into_iter().any(is_free));
 }
+
+#[test]
+#[ignore = "e2e: needs root"]
+fn address_that_can_only_be_bound_is_not_assigned() {
+    if fs::read_to_string("/proc/sys/net/ipv6/ip_nonlocal_bind").unwrap().trim() == "1" {
+        let addresses = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "2001:db8::1", "2001:db8::3"];
+        let found = addresses.map(|address| mk_machine().has_address(address.parse().unwrap()));
+        return assert_eq!(found, [true, true, false, true, false]);
+    }
+    // The test runs itself again in a network namespace.
+    let script = "ip link set lo up; ip link add port up type veth; ip link set veth0 up
+        for address in 192.0.2.1/24 192.0.2.2/24 '2001:db8::1/64 nodad'; do ip address add $address dev port; done
+        echo 1 | tee /proc/sys/net/ipv[46]/ip_nonlocal_bind
+        \"$0\" --ignored address_that_can_only_be_bound | grep '1 passed'";
+    let mut command = std::process::Command::new("unshare");
+    command.args(["--net", "sh", "-ec", script]).arg(std::env::current_exe().unwrap());
+    assert!(command.status().unwrap().success());
+}

@@ -70,7 +70,7 @@ fn certificates_are_reported_with_expiry_and_kind() {
 #[test]
 fn renewed_certificate_keeps_its_key_type_and_lifetime_unless_others_are_configured() {
     let (_root, machine) = mk_machine();
-    let render = |version, settings| configuration(machine.as_ref(), version, "n1", settings).unwrap();
+    let render = |version, settings| configuration(machine.as_ref(), version, "n1", settings, "/pki").unwrap();
     let file = RenewalSettings { key_algorithm: Some(KeyAlgorithm::Rsa4096), life_ms: Some(DAY_MS) };
     for (settings, key, lifetime) in [(file, "RSA-4096", "86400s"), (RenewalSettings::default(), "ECDSA-P256", "360s")]
     {
@@ -80,7 +80,7 @@ fn renewed_certificate_keeps_its_key_type_and_lifetime_unless_others_are_configu
     }
     let old = render("v1.30.2", file);
     assert!(old.contains("v1beta3") && old.contains(r#""PublicKeysECDSA":true"#) && !old.contains("Period"), "{old}");
-    assert_eq!(configuration(machine.as_ref(), "", "n1", file), None);
+    assert_eq!(configuration(machine.as_ref(), "", "n1", file, "/pki"), None);
 }
 
 #[test]

@@ -4,6 +4,8 @@ use muster_cluster::configuration::difference::{Component, Document};
 use serde_json::Value;
 
 use crate::clients::api::{items, text};
+use crate::jobs::kubeadm::certificates::SIGNER;
+use crate::jobs::kubeadm::existing_node::CA_FILE;
 
 /// Parses YAML. Returns null if it is invalid, because the parser's error could quote a secret.
 pub(crate) fn parse(yaml: &str) -> Value {
@@ -14,7 +16,8 @@ pub(crate) fn parse(yaml: &str) -> Value {
 pub(crate) fn document(component: Component, yaml: &str) -> Document {
     match component {
         Component::Kubelet => Document::of_kubelet(&parse(yaml)),
-        _ => Document::of_manifest(component, &parse(yaml)),
+        // The signing file of a CA rotation is not a local change.
+        _ => Document::of_manifest(component, &parse(&yaml.replace(SIGNER, CA_FILE))),
     }
 }
 

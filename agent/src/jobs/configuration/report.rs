@@ -21,7 +21,7 @@ use crate::host::change_hash;
 use crate::host::content::read_text;
 use crate::host::static_pods::API;
 use crate::jobs::kubeadm::change_detection::api_server_version;
-use crate::jobs::kubeadm::{Kubeadm, Scrubber};
+use crate::jobs::kubeadm::{Kubeadm, Scrubber, certificates};
 use crate::preflight::Preflight;
 use crate::report::JobResult;
 
@@ -52,6 +52,8 @@ impl Kubeadm {
         }
         report.generation = node.control_plane.generation.max(node.kubelet.generation).max(node.host_generation);
         (report.control_plane_digest, report.kubelet_digest) = (node.control_plane.digest, node.kubelet.digest);
+        let pki = certificates::revisions(host);
+        (report.control_plane_pki, report.kubelet_pki) = (pki.control_plane, pki.kubelet);
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read_text(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();

@@ -1,6 +1,7 @@
 //! Reads the certificates that kubeadm created on a control-plane node.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_cluster::ca_rotation::{REVISIONS_PATH, Revisions};
 use muster_cluster::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
@@ -13,6 +14,11 @@ use crate::host::Host;
 pub(crate) const PKI: &str = "/etc/kubernetes/pki";
 /// The file name of the cluster CA, without the extension.
 pub(crate) const CA: &str = "ca";
+/// The controller manager's signing certificate during a CA rotation. It refuses a bundle.
+pub(crate) const SIGNER: &str = "/etc/kubernetes/pki/ca.signer.crt";
+/// The new cluster CA, signed by the old one. While this file exists, the API server sends it with its own
+/// certificate, for clients that have not loaded the new CA.
+pub(crate) const CROSS_SIGNED: &str = "/etc/kubernetes/pki/ca.cross-signed.crt";
 /// The file stems of all CAs, relative to [`PKI`].
 const CAS: [&str; 3] = [CA, "front-proxy-ca", "etcd/ca"];
 
@@ -106,6 +112,32 @@ impl Leaf {
         let config = kubeconfig(&content)?;
         let mut users = config["users"].as_array()?.iter();
         CertificateInfo::from_pem(&users.find_map(|user| decoded(&user["user"]["client-certificate-data"]))?)
+    }
+}
+
+/// Returns the revisions of the cluster's PKI that this node has loaded.
+pub(crate) fn revisions(host: &dyn Host) -> Revisions {
+    host.read(REVISIONS_PATH).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
+}
+
+/// Returns `pem` up to the end of its first block.
+pub(crate) fn first_block(pem: &[u8]) -> &[u8] {
+    let mut end = 0;
+    for line in pem.split_inclusive(|byte| *byte == b'\n') {
+        end += line.len();
+        if line.starts_with(b"-----END ") {
+            break;
+        }
+    }
+    &pem[..end]
+}
+
+/// Checks whether the first CA of the PEM `bundle` has signed `certificate`.
+pub(crate) fn is_signed_by(certificate: &CertificateDer<'_>, bundle: &[u8]) -> bool {
+    let Ok(ca) = CertificateDer::from_pem_slice(bundle) else { return false };
+    match [certificate, &ca].map(|der| x509_parser::parse_x509_certificate(der)) {
+        [Ok((_, leaf)), Ok((_, ca))] => leaf.verify_signature(Some(ca.public_key())).is_ok(),
+        _ => false,
     }
 }
 

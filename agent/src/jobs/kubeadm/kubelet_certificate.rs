@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::Kubeadm;
 use super::call::{self, CallOutcome};
 use super::cause::Diagnosis;
-use super::certificates::CertificateInfo;
+use super::certificates::{CertificateInfo, is_signed_by};
 use super::change_detection::KUBELET_CONFIG;
 use super::scrub::Scrubber;
 use crate::host::Host;
@@ -144,6 +144,20 @@ pub(crate) fn expired(host: &dyn Host) -> Option<CertificateInfo> {
 /// certificate only if that path is a symlink (client-go util/certificate/certificate_store.go).
 pub(crate) fn enable_rotation(host: &dyn Host) -> io::Result<()> {
     host.replace_with_symlink(CURRENT, WRITTEN.rsplit('/').next().unwrap_or_default())
+}
+
+/// Deletes the kubelet's earlier client certificates and its serving certificates, unless the first CA of
+/// `bundle` has signed them. The kubelet requests a new serving certificate, and [`repair`] finds no old one.
+pub(crate) fn remove_foreign(host: &dyn Host, bundle: &[u8]) -> io::Result<()> {
+    let entries = host.entries(DIRECTORY)?.into_iter().map(|entry| entry.name);
+    for name in entries.filter(|name| name.starts_with(ROTATED_PREFIX) || name.starts_with("kubelet-server-")) {
+        let path = format!("{DIRECTORY}/{name}");
+        if !CertificateDer::from_pem_slice(read_text(host, &path).as_bytes()).is_ok_and(|it| is_signed_by(&it, bundle))
+        {
+            host.remove(&path)?;
+        }
+    }
+    Ok(())
 }
 
 fn has_certificate_and_key(pem: &[u8]) -> bool {

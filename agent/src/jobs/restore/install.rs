@@ -21,6 +21,7 @@ use crate::jobs::configuration::{self, BASELINE, Scope, manifest};
 use crate::jobs::kubeadm::call::{self, CallOutcome};
 use crate::jobs::kubeadm::change_detection::KUBELET_CONFIG;
 use crate::jobs::kubeadm::kubelet_certificate;
+use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{failed, write_failure};
 use crate::report::JobResult;
 
@@ -97,6 +98,7 @@ impl Restore<'_> {
                 self.write(&path, ran.as_bytes())?;
             }
         }
+        DesiredPki::of(&self.job.payload).map_or(Ok(()), |pki| pki.complete_restore(self.host))?;
         self.host.sync_dirs(&["/etc/kubernetes", "/var/lib/kubelet"]).map_err(write_failure("kubeadm's files"))?;
         let ran = read_text(self.host, &self.unpacked(KUBELET_CONFIG));
         let config = if ran.is_empty() { rendered } else { manifests::kubelet_config(&ran, &rendered) };

@@ -22,6 +22,7 @@ use crate::jobs::etcd_backup::Downloaded;
 use crate::jobs::kubeadm::certificates::PKI;
 use crate::jobs::kubeadm::existing_node::{CA_FILE, have_common_pin, pins, pins_of_pem};
 use crate::jobs::kubeadm::membership::ETCD_DIR;
+use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{failed, write_failure};
 use crate::report::{Failure, JobResult};
 
@@ -122,10 +123,11 @@ impl Restore<'_> {
         Ok(plan)
     }
 
-    /// Checks whether one of the public key hashes `pins` is of the CA that the server sent.
+    /// Checks whether one of the public key hashes `pins` is of the CA that the server sent, or a retired one.
     fn is_own_ca(&self, pins: &[String]) -> bool {
         let own = self.job.payload.files.iter().find(|file| file.path == CA_FILE);
         own.is_some_and(|own| have_common_pin(&pins_of_pem(&own.content), pins))
+            || DesiredPki::of(&self.job.payload).is_some_and(|pki| have_common_pin(&pki.update.retired, pins))
     }
 
     /// Fails if a required program is missing, or the machine has files of another cluster.
@@ -138,6 +140,7 @@ impl Restore<'_> {
         if let Some((program, cause)) = programs.into_iter().find(|(program, _)| !self.host.has_program(program)) {
             return Err(failed(cause, format!("{program} is not on this machine: install it")));
         }
+        DesiredPki::of(&self.job.payload).map_or(Ok(()), |pki| pki.check_not_stale(self.host))?;
         let of_kubelet = api::certificates(self.host, api::KUBELET).map(|(cas, _)| pins(&cas)).unwrap_or_default();
         for (path, found) in
             [(CA_FILE, pins_of_pem(read_text(self.host, CA_FILE).as_bytes())), (api::KUBELET, of_kubelet)]
@@ -158,6 +161,10 @@ impl Restore<'_> {
         let path = self.unpacked(APPLIED_PATH);
         let applied = || serde_json::from_str::<NodeConfiguration>(&read_text(self.host, &path)).ok();
         let managed = applied().as_ref().map(managed_files);
+        // The snapshot's own copies of rotated keys may be retired.
+        if let Some(pki) = DesiredPki::of(&self.job.payload) {
+            files.retain(|(path, _)| pki.key_files().all(|file| file.path != *path));
+        }
         for file in &self.job.payload.files {
             let is_needed = is_within(&file.path, PKI) || managed.as_ref().is_none_or(|it| it.contains(&file.path));
             if is_needed && is_within(&file.path, "/etc/kubernetes") && !files.iter().any(|(it, _)| *it == file.path) {

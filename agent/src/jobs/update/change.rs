@@ -35,9 +35,22 @@ impl Change {
         Self { scope, files: BTreeMap::new(), pods: Vec::new(), restarts_kubelet: false, baseline, applied: None }
     }
 
+    /// Creates a change that does nothing, for a job that renders no files.
+    pub(super) fn keeping_baseline(host: &dyn Host, scope: Scope) -> Self {
+        let stored = Baseline::load(host);
+        Self::new(scope, if stored.is_current(host) { stored } else { stored.without_rendered() })
+    }
+
     /// Adds a file to write.
     pub(super) fn write(&mut self, path: &str, mode: u32, content: &[u8]) {
         self.files.insert(path.to_owned(), Some((mode, Zeroizing::new(content.to_vec()))));
+    }
+
+    /// Adds a file to write, or to delete if `content` is empty, unless that would change nothing.
+    pub(super) fn ensure(&mut self, host: &dyn Host, path: &str, mode: u32, content: &[u8]) {
+        if self.read(host, path).unwrap_or_default().as_slice() != content {
+            self.files.insert(path.to_owned(), (!content.is_empty()).then(|| (mode, Zeroizing::new(content.to_vec()))));
+        }
     }
 
     /// Adds a static Pod to restart.

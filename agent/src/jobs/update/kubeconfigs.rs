@@ -12,7 +12,6 @@ use tokio::time::Instant;
 use super::Upgrade;
 use super::change::Change;
 use crate::clients::api::{self, KUBELET, Request};
-use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::kubeconfigs::{Client, observe};
 use crate::jobs::configuration::render::WORK;
 use crate::jobs::configuration::{self, Scope};
@@ -33,9 +32,8 @@ impl Upgrade<'_> {
         let (endpoint, mut outdated) = (&input.node.endpoint, observe(self.host));
         outdated.retain(|(_, _, server)| input.former_endpoints.contains(server));
         let has_pods = outdated.iter().any(|(_, client, _)| matches!(client, Client::StaticPod(_)));
-        let stored = Baseline::load(self.host);
-        let baseline = if stored.is_current(self.host) { stored } else { stored.without_rendered() };
-        let mut change = Change::new(if has_pods { Scope::ControlPlane } else { Scope::Kubelet }, baseline);
+        let mut change =
+            Change::keeping_baseline(self.host, if has_pods { Scope::ControlPlane } else { Scope::Kubelet });
         for (path, client, _) in &outdated {
             let content = api::with_server(self.host, path, endpoint);
             change.write(path, 0o600, content.map_err(|why| failed(Cause::InvalidConfiguration, why))?.as_bytes());

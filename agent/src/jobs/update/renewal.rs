@@ -12,7 +12,7 @@ use crate::host::{Host, commands};
 use crate::jobs::configuration::transaction::Transaction;
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::call::{self, CallOutcome};
-use crate::jobs::kubeadm::certificates::{self, API_SERVER, CA, LEAVES, Leaf, PKI};
+use crate::jobs::kubeadm::certificates::{self, API_SERVER, CA, CROSS_SIGNED, LEAVES, Leaf, PKI};
 use crate::jobs::kubeadm::{Kubeadm, Scrubber};
 use crate::jobs::{Job, JobReporter, failed, write_failure};
 use crate::report::JobResult;
@@ -38,7 +38,7 @@ impl Kubeadm {
         let host = self.host.as_ref();
         let mut transaction = Transaction::for_credentials(host).map_err(write_failure(PKI))?;
         let version = commands::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
-        let config = configuration(host, &version, &job.node_name, settings)
+        let config = configuration(host, &version, &job.node_name, settings, PKI)
             .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
         host.write_atomic(CONFIG, 0o600, config.as_bytes()).map_err(write_failure(CONFIG))?;
         let is_renewable = |leaf: &Leaf| leaf.read(host).is_some() && certificates::can_sign(host, leaf.ca);
@@ -73,14 +73,18 @@ impl Kubeadm {
                 leaf.key_path().is_none().then(|| certificates::with_restored_cas(&old, &new)).flatten()
             {
                 host.write_atomic(&path, 0o600, whole.as_bytes()).map_err(write_failure(&path))?;
+            } else if *leaf == API_SERVER
+                && let Ok(chain) = host.read(CROSS_SIGNED)
+            {
+                host.write_atomic(&path, 0o644, &[&new[..], &chain].concat()).map_err(write_failure(&path))?;
             }
         }
         Ok(())
     }
 }
 
-/// Renders the kubeadm configuration for a certificate renewal. Returns `None` if the kubeadm
-/// `version` is invalid.
+/// Renders the kubeadm configuration that renews the certificates in `directory`. Returns `None` if the
+/// kubeadm `version` is invalid.
 ///
 /// Without a configuration file, kubeadm reads its settings from the cluster. If the cluster is
 /// unreachable, kubeadm falls back to RSA keys and a validity of 1 year.
@@ -89,6 +93,7 @@ pub(crate) fn configuration(
     version: &str,
     node_name: &str,
     settings: RenewalSettings,
+    directory: &str,
 ) -> Option<String> {
     let minor = muster_cluster::release::minor(version)?;
     let api = if minor >= V1BETA4_SINCE { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };
@@ -102,6 +107,7 @@ pub(crate) fn configuration(
         "nodeRegistration": { "name": node_name, "criSocket": "unix:///run/unused.sock" },
     });
     let mut cluster = json!({ "apiVersion": api, "kind": "ClusterConfiguration", "kubernetesVersion": version });
+    cluster["certificatesDir"] = directory.into();
     if minor >= V1BETA4_SINCE {
         // Older kubeadm copies the CA's `notBefore`, so the dates do not show the certificate's
         // lifetime.

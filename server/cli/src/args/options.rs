@@ -218,6 +218,7 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         | ClusterCommand::Pause { name }
         | ClusterCommand::Resume { name } => optional(name),
         ClusterCommand::Upgrade(args) => optional(&args.name),
+        ClusterCommand::RotateCa(args) => optional(&args.name),
         ClusterCommand::Restore(args) => named(&args.name, NAMED),
         ClusterCommand::Delete(args) => named(&args.name, NAMED),
         ClusterCommand::Snapshot(

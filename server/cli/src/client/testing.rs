@@ -32,6 +32,7 @@ muster_proto::impl_service!(
     /// Clusters, their rollouts and their etcd.
     impl ClusterService for Fake {
         type PlanUpgradeStream = Items<RolloutPlan>;
+        type PlanCaRotationStream = Items<CaRotationPlan>;
         type RestoreClusterStream = Items<RestorePlan>;
         type TakeEtcdSnapshotStream = Items<EtcdSnapshot>;
         type ExportEtcdSnapshotStream = Items<EtcdSnapshotPart>;
@@ -105,6 +106,14 @@ muster_proto::impl_service!(
         }
 
         async fn renew_certificates(&self, _: Request<RenewCertificatesRequest>) -> RpcResult<OperationList> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn plan_ca_rotation(&self, _: Request<RotateClusterCaRequest>) -> RpcResult<Items<CaRotationPlan>> {
+            Err(Refusal::unimplemented("tested against a real server"))
+        }
+
+        async fn rotate_cluster_ca(&self, _: Request<RotateClusterCaRequest>) -> RpcResult<OperationList> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
 

@@ -82,6 +82,10 @@ pub enum ClusterCommand {
         #[arg(long)]
         no_wait: bool,
     },
+    /// Replace the cluster's CAs and service account key, after confirming the plan, and wait
+    ///
+    /// Run the command again to continue a rotation that has stopped.
+    RotateCa(crate::ca_rotation::RotateCaArgs),
     /// Upgrade Kubernetes on all nodes, after confirming the plan, and wait
     Upgrade(crate::args::UpgradeArgs),
     /// Cancel the running rollout; each node keeps its current version and configuration

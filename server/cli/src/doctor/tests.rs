@@ -214,8 +214,8 @@ fn expiring_certificates_are_reported_in_advance() {
     };
     let (soon, expired) =
         (of_prod(condition::Status::True, "CAExpiresSoon"), of_prod(condition::Status::False, "CAExpired"));
-    check(soon, "certificates", Warning, "a CA of prod is going to expire", "Manual Rotation");
-    check(expired, "certificates", Problem, "a CA of prod has expired", "Manual Rotation");
+    check(soon, "certificates", Warning, "a CA of prod is going to expire", "muster cluster rotate-ca");
+    check(expired, "certificates", Problem, "a CA of prod has expired", "muster cluster rotate-ca");
     check(ca("fleet/root", 90), "certificates", Problem, "fleet/root expires in 90d", "muster ca rotate");
     assert_eq!(found(of_prod(condition::Status::True, "Valid")), []);
     let own = |fleet: &mut Fleet| {

@@ -14,9 +14,14 @@ const HIGHLY_AVAILABLE_MIN: u32 = 3;
 
 /// Formats a rollout plan for display before the confirmation prompt. Blockers are not included.
 pub(crate) fn rollout_plan(name: &str, plan: &RolloutPlan) -> String {
+    let RolloutPlan { from, to, .. } = plan;
+    plan_with_goal(name, &if from == to { format!("rollout at {to}") } else { format!("{from} to {to}") }, plan)
+}
+
+/// Formats a plan like [`rollout_plan`], with `goal` in its first line.
+pub(crate) fn plan_with_goal(name: &str, goal: &str, plan: &RolloutPlan) -> String {
     let about = |seconds: u32| span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }));
-    let RolloutPlan { from, to, control_planes, workers, .. } = plan;
-    let goal = if from == to { format!("rollout at {to}") } else { format!("{from} to {to}") };
+    let RolloutPlan { control_planes, workers, .. } = plan;
     let head = if plan.unchanged {
         format!("{name}: no new rollout is needed")
     } else {
@@ -34,6 +39,9 @@ fn rollout_progress(rollout: &Rollout) -> String {
     let upgrades = is_upgrade(rollout);
     let goal = if upgrades { format!("upgrade to {to}") } else { format!("configuration generation {generation}") };
     let Some(stage) = rollout.stages.last() else { return format!("{goal}: starting") };
+    if rollout.rotates_ca {
+        return format!("CA rotation, {} pass: {}", stage.version, stage.name);
+    }
     let pass = match stage.generation {
         0 if stage.version != *to => format!(", now {}", stage.version),
         now if now != 0 && (upgrades || now != *generation) => format!(", now generation {now}"),
@@ -49,7 +57,9 @@ fn rollout_summary(rollout: &Rollout) -> String {
     if rollout.ended.is_none() {
         return format!("{}, since {}", rollout_progress(rollout), format_timestamp(rollout.began.as_ref()));
     }
-    let goal = if is_upgrade(rollout) {
+    let goal = if rollout.rotates_ca {
+        "CA rotation".to_owned()
+    } else if is_upgrade(rollout) {
         format!("{} to {}", rollout.from, rollout.to)
     } else {
         format!("configuration generation {}", rollout.generation)

@@ -16,7 +16,7 @@ use crate::exit::{Exit, Failure};
 use crate::{operation, show};
 
 /// The types of the operations that are rollouts.
-pub(crate) const TYPES: &[&str] = &["upgrade", "configuration-change"];
+pub(crate) const TYPES: &[&str] = &["upgrade", "configuration-change", "ca-rotation"];
 
 type Files = BTreeMap<String, Vec<NamedFile>>;
 

@@ -42,8 +42,13 @@ pub(crate) fn of_cluster(cluster: &Cluster) -> Option<Timeline> {
     let bars = rollout.stages.iter().zip(spans).filter_map(|(stage, (from, to))| {
         Some(Bar { part: STAGES.into_iter().find(|part| part.name() == stage.name)?, from, to: to.max(from) })
     });
-    let goal =
-        if show::is_upgrade(rollout) { rollout.to.clone() } else { format!("generation {}", rollout.generation) };
+    let goal = if rollout.rotates_ca {
+        "new CAs".to_owned()
+    } else if show::is_upgrade(rollout) {
+        rollout.to.clone()
+    } else {
+        format!("generation {}", rollout.generation)
+    };
     Some(Timeline { name: plain(&format!("{} to {goal}", show::cluster_name(cluster))), bars: bars.collect() })
 }
 

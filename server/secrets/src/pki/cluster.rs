@@ -144,10 +144,27 @@ impl ClusterPki {
     /// Returns an error if the random number generator fails or a time is out of range for a
     /// certificate.
     pub fn generate_for(algorithm: KeyAlgorithm, now_ms: u64, lifetime_ms: u64) -> Result<Self, PkiError> {
+        Self::generate_named(algorithm, now_ms, lifetime_ms, "")
+    }
+
+    /// Generates the PKI that a rotation changes to. `lifetime_ms` defaults to 10 years. The CAs' names end with the
+    /// time, because clients and operators tell the CAs of a bundle apart by name.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`ClusterPki::generate_for`].
+    pub fn generate_successor(
+        algorithm: KeyAlgorithm,
+        now_ms: u64,
+        lifetime_ms: Option<u64>,
+    ) -> Result<Self, PkiError> {
+        Self::generate_named(algorithm, now_ms, lifetime_ms.unwrap_or(CA_LIFETIME_MS), &format!("-{}", now_ms / 1000))
+    }
+
+    fn generate_named(algorithm: KeyAlgorithm, now_ms: u64, lifetime_ms: u64, suffix: &str) -> Result<Self, PkiError> {
         let mut files = BTreeMap::new();
         for ca in CertificateAuthority::ALL {
             let key = generate(algorithm)?;
-            let certificate = certify(ca, &key, now_ms, lifetime_ms)?;
+            let certificate = certify(&format!("{}{suffix}", ca.common_name()), &key, now_ms, lifetime_ms)?;
             let text = pem::encode("CERTIFICATE", &certificate).to_string();
             files.insert(ca.certificate_file(), PkiFile::Public(text));
             files.insert(ca.key_file(), private(&key));
@@ -179,7 +196,7 @@ impl ClusterPki {
             .map_err(|_| PkiError::Mismatch { what: "a cluster's CA key can't be parsed" })?;
         let (from_ms, until_ms) = certificate::dates_ms(&certificate::parse(&present)?);
         let lifetime_ms = until_ms.saturating_sub(from_ms).saturating_sub(BACKDATE_MS);
-        let certificate = certify(ca, &KeyPair::try_from(&key)?, now_ms, lifetime_ms)?;
+        let certificate = certify(ca.common_name(), &KeyPair::try_from(&key)?, now_ms, lifetime_ms)?;
         Ok(Some(pem::encode("CERTIFICATE", &certificate).to_string()))
     }
 
@@ -204,20 +221,23 @@ fn private(key: &KeyPair) -> PkiFile {
 
 /// Creates a self-signed CA certificate with the same usages, validity, subject and DNS name as
 /// client-go's `NewSelfSignedCACert`.
-fn certify(
-    ca: CertificateAuthority,
-    key: &KeyPair,
-    now_ms: u64,
-    lifetime_ms: u64,
-) -> Result<CertificateDer<'static>, PkiError> {
+fn certify(name: &str, key: &KeyPair, now_ms: u64, lifetime_ms: u64) -> Result<CertificateDer<'static>, PkiError> {
     let not_after_ms = now_ms.saturating_add(lifetime_ms);
-    let name = ca.common_name();
-    let mut params = certificate::params(name, now_ms.saturating_sub(BACKDATE_MS), not_after_ms)?;
+    Ok(ca_params(name, now_ms.saturating_sub(BACKDATE_MS), not_after_ms)?.self_signed(key)?.into())
+}
+
+/// Returns the parameters of a CA certificate with the common name `name`.
+pub(super) fn ca_params(
+    name: &str,
+    not_before_ms: u64,
+    not_after_ms: u64,
+) -> Result<rcgen::CertificateParams, PkiError> {
+    let mut params = certificate::params(name, not_before_ms, not_after_ms)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages =
         vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment, KeyUsagePurpose::KeyCertSign];
     params.subject_alt_names = vec![SanType::DnsName(name.try_into()?)];
-    Ok(params.self_signed(key)?.into())
+    Ok(params)
 }
 
 #[cfg(test)]

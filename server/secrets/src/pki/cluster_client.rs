@@ -70,10 +70,43 @@ pub fn issue_for_request(
     sign(ca, request.public_key(), terms, now_ms, until_ms)
 }
 
+/// Signs the CA `successor`, which Muster has generated, with the CA `ca`. A server that sends the result
+/// is accepted by clients that trust only `ca` (RFC 4210, section 4.4). All certificates are PEM.
+///
+/// # Errors
+/// Returns the same errors as [`issue_for_link`].
+pub fn cross_sign(ca: (&str, &[u8]), successor: &str, now_ms: u64) -> Result<String, PkiError> {
+    let successor = CertificateDer::from_pem_slice(successor.as_bytes()).map_err(|_| NotACertificate)?;
+    let parsed = certificate::parse(&successor)?;
+    let name = parsed.subject().iter_common_name().find_map(|name| name.as_str().ok()).ok_or(NotACertificate)?;
+    let holder = rcgen::SubjectPublicKeyInfo::from_der(parsed.public_key().raw)?;
+    let params = |from_ms, until_ms| super::cluster::ca_params(name, from_ms, until_ms);
+    Ok(certificate::certificates_to_pem(&[sign_with(ca, &holder, &params, now_ms, certificate::dates_ms(&parsed).1)?]))
+}
+
 fn sign(
-    (ca, key): (&str, &[u8]),
+    ca: (&str, &[u8]),
     holder: &impl PublicKeyData,
     terms: ClientTerms<'_>,
+    now_ms: u64,
+    until_ms: u64,
+) -> Result<CertificateDer<'static>, PkiError> {
+    let params = |from_ms, until_ms| {
+        let mut params = certificate::params(terms.user, from_ms, until_ms)?;
+        params.distinguished_name.push(DnType::OrganizationName, terms.group);
+        params.is_ca = rcgen::IsCa::ExplicitNoCa;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        Ok(params)
+    };
+    sign_with(ca, holder, &params, now_ms, until_ms)
+}
+
+/// Signs the certificate that `params` describes for a validity period within the CA's.
+fn sign_with(
+    (ca, key): (&str, &[u8]),
+    holder: &impl PublicKeyData,
+    params: &dyn Fn(u64, u64) -> Result<rcgen::CertificateParams, PkiError>,
     now_ms: u64,
     requested_until_ms: u64,
 ) -> Result<CertificateDer<'static>, PkiError> {
@@ -91,12 +124,8 @@ fn sign(
     }
     let issuer = Issuer::from_ca_cert_der(&ca, &key)?;
     let until_ms = requested_until_ms.min(until_ms);
-    let mut params = certificate::params(terms.user, now_ms.saturating_sub(BACKDATE_MS).max(from_ms), until_ms)?;
-    params.distinguished_name.push(DnType::OrganizationName, terms.group);
+    let mut params = params(now_ms.saturating_sub(BACKDATE_MS).max(from_ms), until_ms)?;
     params.use_authority_key_identifier_extension = true;
-    params.is_ca = rcgen::IsCa::ExplicitNoCa;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     issuer_name::with_exact_issuer(params.signed_by(holder, &issuer)?.into(), parsed.subject().as_raw(), &key)
 }
 
@@ -127,6 +156,19 @@ mod tests {
             assert!(from_ms <= NOW_MS && until_ms - NOW_MS <= LINK_LIFETIME_MS);
             let ca = CertificateDer::from_pem_slice(ca.as_bytes()).unwrap();
             leaf.verify_signature(Some(certificate::parse(&ca).unwrap().public_key())).unwrap();
+        }
+    }
+
+    #[test]
+    fn cross_certificate_links_the_new_cas_certificates_to_the_old_ca() {
+        let ((old, old_key), (new, new_key)) = (mk_pki(KeyAlgorithm::Rsa2048), mk_pki(KeyAlgorithm::EcdsaP256));
+        let cross = cross_sign((&old, old_key.as_bytes()), &new, NOW_MS).unwrap();
+        let identity = issue_for_link(&new, new_key.as_bytes(), TERMS, NOW_MS).unwrap();
+        let [cross, old] = [cross, old].map(|pem| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap());
+        for pair in [&identity.chain[0], &cross, &old].windows(2) {
+            let [subject, issuer] = [pair[0], pair[1]].map(|der| certificate::parse(der).unwrap());
+            assert!(issuer.is_ca() && subject.issuer() == issuer.subject());
+            subject.verify_signature(Some(issuer.public_key())).unwrap();
         }
     }
 

@@ -53,6 +53,7 @@ impl_mutating_request!(
     CancelJobRequest,
     OperationRequest,
     RenewCertificatesRequest,
+    RotateClusterCaRequest,
     UpgradeClusterRequest,
     RestoreClusterRequest,
     MaintenanceRequest,

@@ -118,6 +118,7 @@ names! {
     ExportEtcdSnapshotRequest { cluster: cluster }
     PinEtcdSnapshotRequest { cluster: cluster }
     RenewCertificatesRequest { cluster: cluster }
+    RotateClusterCaRequest { cluster: cluster }
     UpgradeClusterRequest { cluster: cluster }
     MaintenanceRequest { cluster: cluster }
     BmcRequest { cluster: cluster }

@@ -99,6 +99,9 @@ fn joined_ms(node: &Node) -> Option<u64> {
 
 /// Returns the condition for the cluster's most urgent certificate problem, if there is one.
 fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Condition> {
+    if let Some(why) = state.why_keys_are_stale(cluster) {
+        return Some(Condition::new(False, "StaleKeys", why.to_string()));
+    }
     let planes = certificate_renewal::wire::render(state, cluster, now_ms);
     // The CAs reported by the nodes reflect manual rotations, so they take precedence over the
     // stored ones.

@@ -1,13 +1,18 @@
 //! Builds the files of a control plane's PKI directory.
 
+use muster_cluster::ca_rotation::{PkiUpdate, REVISIONS_PATH, SigningKey, UPDATE_PATH};
 use muster_kubeadm::{
     certs_secret::EtcdTopology,
     config::{DEFAULT_CERTIFICATES_DIR, etcd_topology},
 };
 use muster_secrets::pki::file;
-use muster_state::record::Cluster;
+use muster_state::{
+    ca_rotation::record::RotationPass,
+    record::{Cluster, JobKind},
+};
+use serde_json::json;
 
-use super::File;
+use super::{File, Payload};
 use crate::context::{Server, sealed_secret::Secret};
 
 /// Returns the cluster's CA certificates, `sa.pub` and decrypted private keys as files.
@@ -32,6 +37,49 @@ pub(super) fn render(server: &Server, cluster: &Cluster) -> anyhow::Result<Vec<F
         files.push(File { path: path(name), mode: 0o600, content: key, transient: false });
     }
     Ok(files)
+}
+
+/// Checks whether the file at `path` belongs to a key that Muster has rotated.
+pub(crate) fn is_rotated(cluster: &Cluster, path: &str) -> bool {
+    let mut names = cluster.pki.rotated.iter().flat_map(|key| [key.public_file(), key.private_file()]);
+    names.any(|name| path == format!("{DEFAULT_CERTIFICATES_DIR}/{name}"))
+}
+
+/// Builds the payload of a CA rotation's job. A kubelet's has no private key.
+pub(super) fn rotation(server: &Server, cluster: &Cluster, kind: JobKind) -> anyhow::Result<Payload> {
+    let is_kubelet = kind == JobKind::UpdateKubeletPki;
+    let mut files = if is_kubelet { Vec::from_iter(ca_file(cluster)) } else { render(server, cluster)? };
+    files.retain(|file| is_rotated(cluster, &file.path));
+    // The rollout leaves the certificates of other keys alone. A kubelet may have missed an earlier rotation.
+    let is_included = |key: &SigningKey| is_kubelet || cluster.pki.rotation.is_none() || cluster.is_rotating(*key);
+    files.extend(update(cluster, is_included));
+    Ok(Payload { files, needs_kubelet_certificate: is_kubelet, ..Payload::default() })
+}
+
+/// Returns the cluster's `ca.crt`.
+pub(super) fn ca_file(cluster: &Cluster) -> Option<File> {
+    let path = format!("{DEFAULT_CERTIFICATES_DIR}/{}", file::CA_CRT);
+    crate::clusters::client_identity::ca(cluster).map(|pem| File::persistent(&path, 0o644, pem))
+}
+
+/// Describes the cluster's PKI, unless its keys were never rotated.
+pub(super) fn update(cluster: &Cluster, is_included: impl Fn(&SigningKey) -> bool) -> Option<File> {
+    let pki = Some(&cluster.pki).filter(|pki| !pki.rotated.is_empty())?;
+    let reissuing = pki.rotation.as_ref().filter(|rotation| rotation.pass == RotationPass::Reissue);
+    let update = PkiUpdate {
+        revisions: pki.revisions,
+        keys: pki.rotated.iter().copied().filter(is_included).collect(),
+        has_overlap: cluster.rotation_pass().is_some_and(|pass| pass != RotationPass::Replace),
+        cross_signed: reissuing.map(|rotation| rotation.cross_signed.clone()).unwrap_or_default(),
+        retired: pki.retired.clone(),
+    };
+    Some(File { transient: true, ..File::persistent(UPDATE_PATH, 0o600, &json!(update).to_string()) })
+}
+
+/// Returns the revisions that a joining node has. During a rotation, `cluster-info` may give it older CAs.
+pub(super) fn initial_revisions(cluster: &Cluster) -> Option<File> {
+    let pki = Some(&cluster.pki).filter(|pki| !pki.rotated.is_empty() && pki.rotation.is_none())?;
+    Some(File::persistent(REVISIONS_PATH, 0o644, &json!(pki.revisions).to_string()))
 }
 
 #[cfg(test)]

@@ -2,14 +2,13 @@
 //! adopted.
 
 use muster_cluster::configuration::config_map::ConfigMapChange;
-use muster_kubeadm::config::{DEFAULT_CERTIFICATES_DIR, InitInputs, render_init};
+use muster_kubeadm::config::{InitInputs, render_init};
 use muster_kubeadm::version::KubernetesVersion;
-use muster_secrets::pki::file::CA_CRT;
 use muster_state::record::{Cluster, Role, Snapshot};
 use zeroize::Zeroizing;
 
 use super::{File, NodeSettings, Payload, init, pki_files};
-use crate::{clusters::client_identity, context::Server};
+use crate::context::Server;
 
 /// The `kubeadm init` phases to skip during a restore. The objects that they create are already in
 /// the etcd snapshot, and may have been modified since the cluster was created.
@@ -52,7 +51,5 @@ pub(crate) fn render(
 /// Returns the cluster's CA certificate as the payload for adopting an existing node. The agent
 /// compares it with the CA certificate on the machine, and does not write it.
 pub(super) fn adopt(cluster: &Cluster) -> Payload {
-    let path = format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}");
-    let file = client_identity::ca(cluster).map(|pem| File::persistent(&path, 0o644, pem));
-    Payload { files: Vec::from_iter(file), ..Payload::default() }
+    Payload { files: Vec::from_iter(pki_files::ca_file(cluster)), ..Payload::default() }
 }

@@ -22,7 +22,7 @@ use tonic::{
 };
 use zeroize::Zeroizing;
 
-use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Target};
+use crate::kubernetes::route::{ConnectError, Destination, Dialer, Evidence, Stream, Target};
 
 /// The timeout for one call. etcd itself stops waiting for a quorum after a few seconds.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
@@ -97,6 +97,21 @@ impl Client {
         let reports = members.iter().map(report).collect();
         (self.members, self.quorate) = (members, quorate);
         Ok(EtcdReport { has_quorum: self.quorate.is_some(), members: reports })
+    }
+
+    /// Checks on a new connection whether a member answers this client. With TLS 1.3, a server refuses a
+    /// client's certificate only after the client has completed the handshake.
+    pub(super) async fn is_accepted(&self, destination: &Destination) -> Result<bool, ConnectError> {
+        let stream = self.dialer.dial(destination).await?;
+        let status = async {
+            let mut client =
+                MaintenanceClient::new(open(stream).await.ok()?).max_decoding_message_size(RESPONSE_BYTES_MAX);
+            client.status(StatusRequest {}).await.ok()
+        };
+        timeout(REQUEST_TIMEOUT, Box::pin(status))
+            .await
+            .map(|it| it.is_some())
+            .map_err(|_| failure(destination, "request timed out"))
     }
 
     /// Queries the status of each destination that is not yet in `statuses`.
@@ -309,10 +324,13 @@ pub(super) fn target(url: &str) -> Option<Target> {
 
 /// Connects to one member, which must present a certificate from etcd's CA.
 pub(super) async fn connect(dialer: &Dialer, destination: &Destination) -> Result<Channel, ConnectError> {
-    let stream = dialer.dial(destination).await?;
+    open(dialer.dial(destination).await?).await.map_err(|error| failure(destination, &error))
+}
+
+async fn open(stream: Stream) -> Result<Channel, String> {
     // The stream already uses TLS, so "http" stops tonic from adding a second TLS layer.
     let connected = Connector::once(stream.io, "not connected").connect(Endpoint::from_static("http://etcd")).await;
-    connected.map_err(|error| failure(destination, &error.to_string()))
+    connected.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

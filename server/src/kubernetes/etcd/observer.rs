@@ -10,7 +10,7 @@ use muster_cluster::etcd::{EtcdReport, MemberReport};
 use muster_proto::join::v1::TunnelTarget;
 use muster_state::{
     ClusterId, State, limits,
-    record::{Cluster, LinkCondition},
+    record::{Cluster, LinkCondition, Node},
 };
 use tokio::{io::AsyncReadExt as _, time::timeout};
 use tokio_rustls::TlsConnector;
@@ -50,11 +50,13 @@ pub(crate) struct Observer<'a> {
     server: &'a Server,
     id: &'a ClusterId,
     client: Option<(Client, Instant)>,
+    /// The revision of the cluster's keys when `client` was last checked.
+    revision: u64,
 }
 
 impl<'a> Observer<'a> {
     pub(crate) fn new(server: &'a Server, id: &'a ClusterId) -> Self {
-        Self { server, id, client: None }
+        Self { server, id, client: None, revision: 0 }
     }
 
     /// Fetches the current member list. Returns an empty list if etcd is external.
@@ -180,27 +182,42 @@ impl<'a> Observer<'a> {
         }
     }
 
-    /// Returns the etcd client, recreating it before its certificate expires.
+    /// Returns the etcd client, recreating it before its certificate expires and when the CA changes.
     fn client(&mut self) -> anyhow::Result<&mut Client> {
-        let client = match self.client.take().filter(|(_, since)| since.elapsed() < RENEW_AFTER) {
+        let revision =
+            self.server.store.read(|state| state.cluster(self.id).map(|it| it.pki.revisions.control_plane))?;
+        let is_current = std::mem::replace(&mut self.revision, revision) == revision;
+        let client = match self.client.take().filter(|(_, since)| is_current && since.elapsed() < RENEW_AFTER) {
             Some(client) => client,
             None => {
                 let cluster = self.server.store.read(|state| state.cluster(self.id).cloned())?;
-                let identity = client_identity::issue_for_etcd(self.server, &cluster)?;
-                let tls = transport::tls(
-                    client_identity::etcd_ca(&cluster).unwrap_or_default(),
-                    identity,
-                    &[muster_trust::ALPN_H2],
-                );
-                let tls = tls.ok_or_else(|| anyhow::anyhow!("invalid etcd CA or client certificate"))?;
-                (
-                    Client::new(Dialer { tls: TlsConnector::from(Arc::new(tls)), server: Some(self.server.clone()) }),
-                    Instant::now(),
-                )
+                (new_client(self.server, &cluster)?, Instant::now())
             }
         };
         Ok(&mut self.client.insert(client).0)
     }
+}
+
+fn new_client(server: &Server, cluster: &Cluster) -> anyhow::Result<Client> {
+    let identity = client_identity::issue_for_etcd(server, cluster)?;
+    let tls = transport::tls(client_identity::etcd_ca(cluster).unwrap_or_default(), identity, &[muster_trust::ALPN_H2]);
+    let tls = tls.ok_or_else(|| anyhow::anyhow!("invalid etcd CA or client certificate"))?;
+    Ok(Client::new(Dialer { tls: TlsConnector::from(Arc::new(tls)), server: Some(server.clone()) }))
+}
+
+fn member_on(cluster: &Cluster, node: &Node) -> Destination {
+    // kubeadm puts localhost into every member's certificate.
+    Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost")
+}
+
+/// Requests the status of the member on `node` over a new connection, with the etcd CA of `cluster`. Returns
+/// `false` if the member presented a trusted certificate, and then ended the connection without an answer.
+///
+/// # Errors
+/// Returns a message if the member is unreachable, untrusted or slow.
+pub(crate) async fn probe(server: &Server, cluster: &Cluster, node: &Node) -> Result<bool, String> {
+    let client = new_client(server, cluster).map_err(|error| format!("{error:#}"))?;
+    Box::pin(client.is_accepted(&member_on(cluster, node))).await.map_err(|error| error.message)
 }
 
 impl Observed {
@@ -221,8 +238,7 @@ impl Observed {
 /// joined control-plane nodes, the last known etcd members, the kubeconfig and the control plane
 /// endpoint.
 fn seeds(state: &State, cluster: &Cluster) -> Vec<Destination> {
-    // kubeadm puts localhost into every member's certificate.
-    let on_node = |node| Destination::on(cluster, node, CLIENT_PORT, TunnelTarget::Etcd, "localhost");
+    let on_node = |node| member_on(cluster, node);
     let mut seeds: Vec<Destination> = state.joined_control_planes(&cluster.id).map(on_node).collect();
     let urls = cluster.etcd.iter().flat_map(|view| &view.members).flat_map(|watched| &watched.member.peer_urls);
     let named = cluster.credentials.iter().map(|credentials| credentials.server.as_str()).chain([cluster.endpoint()]);

@@ -39,7 +39,7 @@ const SERVERS_MAX: usize = limits::CONDITION_NODES_MAX;
 #[derive(Default)]
 pub(super) struct ApiServers {
     access: Option<(Access, Instant)>,
-    inputs: (Option<u64>, String, bool),
+    inputs: (Option<u64>, String, bool, u64),
     clients: BTreeMap<Destination, Client>,
     /// Selects the agent through which the control plane endpoint is probed next. Incremented after
     /// each successful probe, so that the agents take turns.
@@ -103,7 +103,7 @@ impl ApiServers {
         &mut self,
         shared: &Shared,
         cluster: &Cluster,
-        inputs: (Option<u64>, String, bool),
+        inputs: (Option<u64>, String, bool, u64),
     ) -> Result<Access, LinkError> {
         if let Some((access, _)) =
             self.access.as_ref().filter(|(_, at)| at.elapsed() < RENEW_AFTER && inputs == self.inputs)

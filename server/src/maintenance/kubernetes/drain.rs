@@ -3,7 +3,7 @@
 
 pub(crate) mod cordon;
 mod nodes;
-pub(super) mod pods;
+pub(crate) mod pods;
 
 use std::time::Duration;
 
@@ -175,7 +175,7 @@ impl Evictor<'_> {
 
 /// Evicts or deletes a Pod and returns why it still blocks the drain. Returns `None` if the Pod no
 /// longer exists or a dry run succeeds.
-async fn evict(api: &Client, pod: &Pod, options: &DrainOptions, dry_run: bool) -> Option<BlockReason> {
+pub(crate) async fn evict(api: &Client, pod: &Pod, options: &DrainOptions, dry_run: bool) -> Option<BlockReason> {
     let [namespace, name, uid] = [&pod.metadata.namespace, &pod.metadata.name, &pod.metadata.uid].map(or_empty);
     // A StatefulSet recreates the Pod with the same name on another Node.
     let mut delete = json!({ "apiVersion": "v1", "kind": "DeleteOptions", "preconditions": { "uid": uid } });

@@ -14,7 +14,7 @@ use muster_state::limits::CLAIM_MAX;
 use crate::kubernetes::http_calls::{or_empty, percent_encode, since_epoch};
 
 /// The field selector that excludes terminated Pods, of which a cluster may have any number.
-pub(super) const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
+pub(crate) const NOT_TERMINATED: &str = "status.phase!%3DSucceeded,status.phase!%3DFailed";
 /// The query for a list from the API server's cache, which is indexed by Node.
 pub(super) const CACHED: &str = "resourceVersion=0";
 /// How long a terminating Pod may outlast its grace period before it counts as stuck.
@@ -46,7 +46,7 @@ pub(super) fn label<'a>(pod: &'a Pod, key: &str) -> &'a str {
 }
 
 /// Returns the name of the Pod's Node, or an empty string if the Pod is not scheduled.
-pub(super) fn node_name(pod: &Pod) -> &str {
+pub(crate) fn node_name(pod: &Pod) -> &str {
     pod.spec.as_ref().map_or("", |spec| or_empty(&spec.node_name))
 }
 
@@ -54,11 +54,11 @@ pub(super) fn phase(pod: &Pod) -> &str {
     pod.status.as_ref().map_or("", |status| or_empty(&status.phase))
 }
 
-pub(super) fn controller(pod: &Pod) -> Option<&OwnerReference> {
+pub(crate) fn controller(pod: &Pod) -> Option<&OwnerReference> {
     pod.owner_references().iter().find(|owner| owner.controller == Some(true))
 }
 
-pub(super) fn container_statuses(pod: &Pod) -> &[ContainerStatus] {
+pub(crate) fn container_statuses(pod: &Pod) -> &[ContainerStatus] {
     pod.status.as_ref().and_then(|status| status.container_statuses.as_deref()).unwrap_or_default()
 }
 
@@ -66,7 +66,7 @@ fn conditions(pod: &Pod) -> &[PodCondition] {
     pod.status.as_ref().and_then(|status| status.conditions.as_deref()).unwrap_or_default()
 }
 
-pub(super) fn is_terminating(pod: &Pod) -> bool {
+pub(crate) fn is_terminating(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_some()
 }
 
@@ -87,7 +87,7 @@ pub(super) fn has_ready_condition(pod: &Pod) -> bool {
 }
 
 /// Checks whether the Pod is Ready and not terminating.
-pub(super) fn is_ready(pod: &Pod) -> bool {
+pub(crate) fn is_ready(pod: &Pod) -> bool {
     !is_terminating(pod) && has_ready_condition(pod)
 }
 

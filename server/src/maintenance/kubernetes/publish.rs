@@ -4,7 +4,7 @@
 //! The progress of a kube-proxy restart is stored in the cluster, so that another leader can
 //! continue it or roll it back.
 
-mod endpoint;
+pub(crate) mod endpoint;
 
 use std::{convert::Infallible, time::Duration};
 
@@ -122,7 +122,7 @@ impl ProxyRestart {
 }
 
 /// The reason why an update of kubeadm's ConfigMaps or of kube-proxy did not complete.
-enum Interruption {
+pub(crate) enum Interruption {
     /// The step will be repeated. Contains what it waits for.
     Waiting(String),
     /// The new configuration cannot be applied. Contains the error.
@@ -237,6 +237,9 @@ async fn publish(server: &Server, cluster: &Cluster) -> Result<(), LinkError> {
         let outcome = match addons {
             Some(why) => Err(Interruption::Waiting(why)),
             None if is_simulated => Ok(()),
+            None if rollout.rotation.is_some() => {
+                Box::pin(crate::ca_rotation::kubernetes::publish(&client, server, cluster)).await
+            }
             None => Box::pin(step(&client, cluster)).await,
         };
         let result = match outcome {
@@ -282,7 +285,7 @@ async fn step(client: &Client, cluster: &Cluster) -> Result<(), Interruption> {
     }
     if let Some(settings) = switch {
         Box::pin(endpoint::update_kubeadm_config(client, &settings.endpoint)).await?;
-        Box::pin(endpoint::update_cluster_info(client, &settings.endpoint)).await?;
+        Box::pin(endpoint::switch_cluster_info(client, &settings.endpoint)).await?;
     }
     Ok(())
 }
@@ -454,7 +457,8 @@ fn entry<'a>(object: &'a v1::ConfigMap, key: &str) -> Option<&'a str> {
     object.data.as_ref()?.get(key).map(String::as_str)
 }
 
-async fn patch(client: &Client, path: &str, body: &Value) -> Result<(), Interruption> {
+/// Sends a merge patch.
+pub(crate) async fn patch(client: &Client, path: &str, body: &Value) -> Result<(), Interruption> {
     let response = send(client, Method::PATCH, &format!("{path}?fieldManager=muster"), body).await?;
     if response.is_ok() { Ok(()) } else { Err(Interruption::Waiting(format!("PATCH {path}: {}", response.message()))) }
 }

@@ -4,7 +4,7 @@
 use muster_cluster::{JobArgument, facts::KUBELET_CERTIFICATE};
 
 use crate::{
-    Digest, NodeId, PauseReason, Refusal, State,
+    NodeId, PauseReason, Refusal, State,
     disruption::control_planes::why_unable,
     maintenance::commands::advance_maintenance::require,
     message::{Message, msg},
@@ -79,18 +79,19 @@ impl State {
         Ok(())
     }
 
-    /// Authorises the one certificate of the node's open repair job, if it has such a job. Returns
+    /// Authorises the one certificate of the node's open repair or rotation job, if it has one. Returns
     /// whether it has.
-    pub(crate) fn authorise_kubelet_repair(&mut self, id: &NodeId, key: Digest) -> Result<bool, Refusal> {
+    pub(crate) fn authorise_kubelet_repair(&mut self, id: &NodeId) -> Result<bool, Refusal> {
         let node = self.node(id)?;
-        let Some(job) = node.last_kubelet_repair().filter(|job| job.is_open()) else { return Ok(false) };
+        let certifies = |job: &&Job| matches!(job.kind, KIND | JobKind::UpdateKubeletPki);
+        let Some(job) = node.open_jobs().filter(certifies).min_by_key(|job| job.is_certified) else { return Ok(false) };
         if let Some(problem) = self.why_kubelet_is_not_repaired(node) {
             return Err(Refusal::WrongPhase { phase: node.phase, problem });
-        } else if job.released_to.is_some() {
+        } else if job.is_certified {
             return Err(Refusal::full(msg::kubelet_certificates_per_repair(), 1));
         }
-        let job = self.nodes.get_mut(id).and_then(|node| node.jobs.iter_mut().rfind(|job| job.kind == KIND));
-        job.into_iter().for_each(|job| job.released_to = Some(key));
+        let job = job.id.clone();
+        self.nodes.get_mut(id).and_then(|node| node.job_mut(&job)).into_iter().for_each(|job| job.is_certified = true);
         self.changes.push(crate::Change::Node(id.clone()));
         Ok(true)
     }

@@ -296,6 +296,9 @@ impl SetCredentials {
             let problem = msg::kubeconfig_not_needed();
             return Err(Refusal::invalid("kubeconfig", problem));
         }
+        if let Some(problem) = cluster.unfinished_rotation().filter(|_| cluster.credentials.is_none()) {
+            return Err(Refusal::invalid("kubeconfig", problem));
+        }
         let now = cluster.credentials.as_ref().map_or(0, |credentials| credentials.secret.revision);
         if self.credentials.secret.revision != now + 1 {
             let name = cluster.spec.name.clone();

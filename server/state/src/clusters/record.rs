@@ -168,6 +168,9 @@ pub struct Cluster {
     /// control-plane node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub renewals: BTreeMap<NodeId, Renewal>,
+    /// The rotations of the cluster's signing keys.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub pki: Box<crate::ca_rotation::record::Pki>,
     /// The BMCs and fences of the machines that have any, by node name.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub machines: BTreeMap<NodeName, crate::power::record::Machine>,

@@ -38,6 +38,8 @@ pub enum SecretName {
     FileHashKey(ClusterId),
     /// The credentials for the BMC of a node name.
     Bmc(ClusterId, crate::NodeName),
+    /// The version of a signing key that does not sign, during a CA rotation.
+    StandbyKey(ClusterId, muster_cluster::ca_rotation::SigningKey),
 }
 
 impl fmt::Display for SecretName {
@@ -58,6 +60,7 @@ impl ToMessage for SecretName {
             Self::ManagedFiles(cluster, number) => msg::secret_managed_files(&number, &cluster),
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
             Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
+            Self::StandbyKey(cluster, key) => msg::secret_standby_key(key, cluster),
             Self::Bmc(cluster, name) => msg::secret_bmc(name, cluster),
             Self::FileHashKey(cluster) => msg::secret_file_hash_key(&cluster),
         }
@@ -93,7 +96,9 @@ impl State {
             let bmcs = cluster.machines.iter().filter_map(move |(name, machine)| {
                 Some((SecretName::Bmc(id(), name.clone()), &machine.bmc.as_ref()?.credentials))
             });
-            keys.chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots).chain(bmcs)
+            let standby = cluster.pki.rotation.iter().flat_map(|rotation| &rotation.keys);
+            let standby = standby.map(move |(key, slots)| (SecretName::StandbyKey(id(), *key), &slots.standby.private));
+            keys.chain(standby).chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots).chain(bmcs)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -124,6 +129,9 @@ impl State {
             SecretName::CertificateKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.certificate_key),
             SecretName::FileHashKey(cluster) => Some(&mut self.clusters.get_mut(cluster)?.file_hash_key),
             SecretName::Credentials(cluster) => Some(&mut self.clusters.get_mut(cluster)?.credentials.as_mut()?.secret),
+            SecretName::StandbyKey(cluster, key) => {
+                Some(&mut self.clusters.get_mut(cluster)?.pki.rotation.as_mut()?.keys.get_mut(key)?.standby.private)
+            }
             SecretName::Bmc(cluster, name) => {
                 Some(&mut self.clusters.get_mut(cluster)?.machines.get_mut(name)?.bmc.as_mut()?.credentials)
             }

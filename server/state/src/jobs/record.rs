@@ -92,6 +92,9 @@ pub struct Job {
     /// The fingerprint of the identity key with which the node fetched this job's secrets. `None`
     /// if it has not fetched them.
     pub released_to: Option<Digest>,
+    /// Whether a server has signed the one kubelet certificate that the job may request.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_certified: bool,
 }
 
 impl Job {
@@ -112,6 +115,7 @@ impl Job {
             evidence: Evidence::default(),
             failures: 0,
             released_to: None,
+            is_certified: false,
         }
     }
 

@@ -344,7 +344,7 @@ impl IssueKubeletCertificate {
         if !node.owns_key(&self.identity_key) {
             return Err(Refusal::FactsChanged { what: msg::identity_key() });
         }
-        if state.authorise_kubelet_repair(&self.node, self.identity_key)? {
+        if state.authorise_kubelet_repair(&self.node)? {
             return Ok(name);
         }
         let node = state.node(&self.node)?;

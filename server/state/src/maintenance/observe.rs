@@ -12,7 +12,7 @@ use muster_cluster::{
 use super::{
     Activity, Agent, CycleView, Etcd, Exemption, Health, Machine, PoolView, Progress, Request, RolloutView,
     UpdateResult, View,
-    passes::{CONFIGURATION, UPGRADE},
+    passes::{CA_ROTATION, CONFIGURATION, UPGRADE},
     record::{ClusterMaintenance, Purpose, Rollout, Step},
 };
 use crate::{
@@ -136,6 +136,7 @@ impl Cluster {
         let version = rollout.and_then(|rollout| VersionNumbers::of(rollout.version()));
         let expected = self.rolling_generation().map(|generation| Expected::new(self, generation));
         move |node| match (rollout, &expected) {
+            (Some(rollout), _) if rollout.rotation.is_some() => self.rotation_needs(node),
             (Some(rollout), Some(expected)) => node.configuration_needs(rollout, expected),
             (Some(rollout), None) => node.needs(rollout, version),
             (None, _) => JobKinds::default(),
@@ -191,9 +192,12 @@ impl State {
     }
 
     /// Checks that no control plane's components still need the rollout's current run.
-    pub(super) fn are_control_planes_updated(&self, cluster: &Cluster) -> bool {
+    pub(crate) fn are_control_planes_updated(&self, cluster: &Cluster) -> bool {
         let needs = cluster.needs();
-        self.control_planes(&cluster.id).all(|node| !needs(node).contains(JobKind::UpdateControlPlane))
+        let is_outdated = |jobs: JobKinds| {
+            jobs.contains(JobKind::UpdateControlPlane) || jobs.contains(JobKind::UpdateControlPlanePki)
+        };
+        !self.control_planes(&cluster.id).map(needs).any(is_outdated)
     }
 
     /// Returns how many more workers of `pool` the running rollout may leave behind.
@@ -286,11 +290,20 @@ impl State {
                 || node.needs(rollout, version).contains(JobKind::UpdateControlPlane)
         };
         Some(RolloutView {
-            passes: if generation.is_some() { CONFIGURATION } else { UPGRADE },
+            passes: if rollout.rotation.is_some() {
+                CA_ROTATION
+            } else if generation.is_some() {
+                CONFIGURATION
+            } else {
+                UPGRADE
+            },
             stage,
             overrides: rollout.overrides(),
             has_unready_addon: record.gate.addons.is_some(),
-            has_node_ahead: self.nodes_ahead(cluster).next().is_some(),
+            has_node_ahead: match rollout.rotation {
+                Some(_) => self.why_keys_are_stale(cluster).is_some(),
+                None => self.nodes_ahead(cluster).next().is_some(),
+            },
             etcd: match cluster.etcd_verdict() {
                 None => Etcd::Unknown,
                 Some(EtcdVerdict::Unhealthy(_)) => Etcd::Unhealthy,
@@ -322,7 +335,8 @@ impl State {
     fn machine(&self, cluster: &Cluster, node: &Node, needs: JobKinds, now_ms: u64) -> Machine {
         let (own, rollout) = (&node.maintenance, cluster.maintenance.running());
         let name = node.placement().map_or("", |place| place.name.as_str());
-        let is_held_back = |evicts| cluster.blocking_condition(name, evicts).is_some();
+        let expects_outage = rollout.is_some_and(Rollout::expects_outage) && needs != JobKinds::default();
+        let is_held_back = |evicts| !expects_outage && cluster.blocking_condition(name, evicts).is_some();
         Machine {
             pool: cluster.pool_index(node),
             domain: 0,
@@ -343,7 +357,7 @@ impl State {
             } else {
                 Health::Healthy
             },
-            exemption: match (self.may_repair(cluster, node, now_ms), cluster.ignores_addons(node)) {
+            exemption: match (expects_outage || self.may_repair(cluster, node, now_ms), cluster.ignores_addons(node)) {
                 (true, _) => Exemption::All,
                 (false, true) => Exemption::Addons,
                 (false, false) => Exemption::None,

@@ -16,7 +16,13 @@ use crate::{
 
 impl record::Rollout {
     pub(crate) fn kind(&self) -> Kind {
-        if self.releases.is_empty() { Kind::ConfigurationChange } else { Kind::Upgrade }
+        if self.rotation.is_some() {
+            Kind::CaRotation
+        } else if self.releases.is_empty() {
+            Kind::ConfigurationChange
+        } else {
+            Kind::Upgrade
+        }
     }
 }
 

@@ -103,6 +103,14 @@ pub const CONFIGURATION: &[(Stage, Pass)] = &[
     (Stage::Publish, Pass::wait_for(Gate::Published)),
 ];
 
+/// The passes for one change of the cluster's signing keys.
+pub const CA_ROTATION: &[(Stage, Pass)] = &[
+    (Stage::Check, Pass::wait_for(Gate::Schedule)),
+    (Stage::ControlPlanes, Pass::new(Nodes::ControlPlanes, JobKind::UpdateControlPlanePki).with_late_nodes()),
+    (Stage::Kubelets, Pass::new(Nodes::All, JobKind::UpdateKubeletPki).with_late_nodes()),
+    (Stage::Publish, Pass::wait_for(Gate::Published)),
+];
+
 /// The only pass of a certificate renewal. It has no stage, so it can run while a rollout is stopped.
 pub const RENEWAL: Pass = Pass::new(Nodes::All, JobKind::RenewCertificates);
 

@@ -15,6 +15,7 @@ use muster_cluster::{
 use serde::{Deserialize, Serialize};
 use strum::Display;
 
+use crate::ca_rotation::record::{RotationOptions, RotationPass};
 use crate::record::JobKind;
 use crate::{NodeId, NodeName, PauseReason, disruption::Override, message::Message};
 
@@ -185,7 +186,7 @@ impl RolloutOptions {
 
 /// A configuration change or Kubernetes upgrade of a running cluster. It makes one *run* through its
 /// passes for each configuration generation, and then one for each Kubernetes version.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Rollout {
     /// The version of the oldest API server when the upgrade began.
@@ -226,6 +227,9 @@ pub struct Rollout {
     /// The permission to change the encryption keys of the next control plane, until its job uses it.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub key_clearance: Option<KeyClearance>,
+    /// The options of the CA rotation that the rollout applies, with one run for each of its passes.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub rotation: Option<RotationOptions>,
 }
 
 /// The proof that one control plane can change its encryption keys without making data unreadable.
@@ -241,6 +245,17 @@ pub struct KeyClearance {
 }
 
 impl Rollout {
+    /// Creates a rollout that applies nothing yet. `number` is the sequence number of its first event.
+    pub(crate) fn new(from: &str, number: u64, now_ms: u64) -> Self {
+        Self { from: muster_cluster::claim::word(from), number, run: number, began_ms: now_ms, ..Self::default() }
+    }
+
+    /// Checks whether the rollout replaces the cluster's keys without an overlap. The control planes are then
+    /// unhealthy until most of them have the new keys.
+    pub(crate) const fn expects_outage(&self) -> bool {
+        matches!(self.rotation, Some(RotationOptions { until: RotationPass::Replace, .. }))
+    }
+
     /// Returns the configuration generation that is being rolled out now, or `None` if a Kubernetes
     /// version is being rolled out.
     pub fn generation(&self) -> Option<u64> {
@@ -260,7 +275,13 @@ impl Rollout {
 
     /// Returns the rollout's overrides of the disruption policy.
     pub const fn overrides(&self) -> &'static [Override] {
-        if self.options.ignores_window { &[Override::Requested] } else { &[] }
+        if self.expects_outage() {
+            &[Override::Now, Override::Repair]
+        } else if self.options.ignores_window {
+            &[Override::Requested]
+        } else {
+            &[]
+        }
     }
 
     /// Returns the Kubernetes version that the cluster runs after the rollout.
@@ -300,7 +321,7 @@ pub enum Stage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StageEntry {
-    /// The version of Kubernetes that the stage leads to.
+    /// The version of Kubernetes that the stage leads to, or the pass of a CA rotation.
     pub version: String,
     /// The configuration generation that the stage applies, or 0 if it upgrades Kubernetes.
     pub generation: u64,

@@ -37,7 +37,10 @@ impl State {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
         cluster.maintenance.moved_ms = now_ms;
         self.changes.push(Change::Cluster(cluster.id.clone()));
-        if job.state == JobState::Failed {
+        if job.state == JobState::Failed && job.has_attempts_left() {
+            let why = msg::maintenance_job_failed(&job.kind, &job.evidence.message);
+            return self.node_event(true, Reason::JobFailed, why, &job.node);
+        } else if job.state == JobState::Failed {
             return self.fail_maintenance(&job.node, msg::maintenance_job_failed(&job.kind, &job.evidence.message));
         }
         if job.kind.removes_node() {
@@ -73,6 +76,7 @@ impl State {
                 | JobKind::UpdateControlPlane
                 | JobKind::UpdateKubeconfigs
                 | JobKind::UpdateHost
+                | JobKind::UpdateControlPlanePki
                 | JobKind::RepairControlPlane
         ) {
             let text = msg::maintenance_job_done(&job.id, &job.kind, &job.elapsed_ms);

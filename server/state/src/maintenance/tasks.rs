@@ -2,17 +2,22 @@
 
 use super::{
     Task, TaskState,
-    passes::{CA_REPAIR, IMAGE_IMPORT, KUBELET_REPAIR, PATCH_DOWNLOAD, RENEWAL},
+    passes::{CA_REPAIR, IMAGE_IMPORT, KUBELET_REPAIR, Nodes, PATCH_DOWNLOAD, Pass, RENEWAL},
 };
 use crate::{
     State,
+    ca_rotation::CATCH_UP,
     record::{Cluster, Node},
 };
 
 impl State {
     /// Checks whether any node has a task that no operation asks for. It is cheap for idle workers.
     pub(super) fn has_task(&self, cluster: &Cluster, now_ms: u64) -> bool {
-        let is_due = |node: &Node| self.is_kubelet_repair_due(node, now_ms) || self.is_import_due(node, now_ms);
+        let is_due = |node: &Node| {
+            self.is_kubelet_repair_due(node, now_ms)
+                || self.is_import_due(node, now_ms)
+                || self.missed_keys_job(node, now_ms).is_some()
+        };
         self.control_planes(&cluster.id).any(|node| self.task(node, now_ms).is_some())
             || self.nodes_of(&cluster.id).any(is_due)
     }
@@ -28,6 +33,7 @@ impl State {
         };
         let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
         (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
+            .or_else(|| Some(due(Pass::new(Nodes::All, self.missed_keys_job(node, now_ms)?), CATCH_UP.to_vec(), 0)))
             .or_else(|| self.is_kubelet_repair_due(node, now_ms).then(|| due(KUBELET_REPAIR, Vec::new(), 0)))
             .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))
             .or_else(|| self.is_import_due(node, now_ms).then(|| due(IMAGE_IMPORT, Vec::new(), u64::MAX)))

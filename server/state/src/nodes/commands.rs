@@ -65,6 +65,9 @@ impl ReadUnitLog {
 pub(crate) fn lock(state: &mut State, id: &NodeId, reason: Message) {
     let Some(node) = state.nodes.get_mut(id).filter(|node| node.locked.is_none()) else { return };
     node.locked = Some(reason.clone());
+    if node.has_failed_rotation() {
+        node.maintenance.failure = None;
+    }
     node.withdraw_jobs(|_| true, msg::job_node_locked(), state.now_ms);
     let cluster = control_plane_cluster(node);
     state.node_event(true, Reason::NodeLocked, reason, id);

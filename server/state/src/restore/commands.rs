@@ -77,6 +77,9 @@ impl RestoreCluster {
     fn applied_to(&self, state: &State, context: Context) -> Result<State, Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         let snapshot = self.check_snapshot(state, cluster)?;
+        if let Some(problem) = state.why_keys_are_stale(cluster) {
+            return Err(Refusal::Etcd(problem));
+        }
         let running = cluster.restore.as_ref().filter(|running| self.continues(state, cluster, running));
         if running.is_some_and(|running| running.stage == RestoreStage::Rejoin) {
             return Ok(state.clone());

@@ -31,6 +31,7 @@ impl State {
             Command::RemoveEtcdMember(it) => cluster(&it.cluster),
             Command::RenewCertificates(it) => cluster(&it.cluster),
             Command::StartRollout(it) => cluster(&it.cluster),
+            Command::RotateClusterCa(it) => cluster(&it.cluster),
             Command::ControlMaintenance(it) => cluster(&it.cluster),
             Command::AcceptEtcdData(it) => cluster(&it.cluster),
             Command::PinSnapshot(it) => cluster(&it.cluster),

@@ -178,7 +178,7 @@ fn check_jobs(state: &State) {
             assert!(
                 job.is_order()
                     || job.is_maintenance()
-                    || matches!(job.kind, JobKind::RestartKubelet | JobKind::CheckUpdate)
+                    || matches!(job.kind, JobKind::RestartKubelet | JobKind::CheckUpdate | JobKind::UpdateKubeletPki)
                     || matches!(
                         job.kind,
                         JobKind::ReissueKubeletCertificate | JobKind::ImportImages | JobKind::PreparePatch

@@ -80,7 +80,7 @@ fn false_condition_is_reported_immediately_with_cause_and_fix() {
     for (kind, reason, what, fix) in [
         ("CertificatesValid", "Expired", "have expired on w1", "describe prod"),
         ("CertificatesValid", "ManualRenewalDue", "must be renewed by hand", "sign new ones"),
-        ("CertificatesValid", "CAExpiring", "a CA of prod", "Manual Rotation"),
+        ("CertificatesValid", "CAExpiring", "a CA of prod", "muster cluster rotate-ca prod"),
         ("EtcdQuorum", "QuorumLost", "lost its quorum", "do not reset"),
         ("EtcdWritable", "NoSpace", "NOSPACE", "compact REVISION; etcdctl defrag --cluster; etcdctl alarm disarm"),
         ("EtcdMembersReady", "MemberDown", "member w1 of the etcd of prod does not answer", "node replace w1"),

@@ -63,7 +63,7 @@ pub(super) fn health(cluster: &Cluster) -> Markup {
 
 /// Renders the progress bar of a cluster's running rollout, if there is one.
 pub(super) fn rollout_bar(cluster: &Cluster) -> Markup {
-    html! { @if let Some(rollout) = show::running_rollout(cluster) {
+    html! { @if let Some(rollout) = show::running_rollout(cluster).filter(|rollout| !rollout.rotates_ca) {
         (fleet::bar(if show::is_upgrade(rollout) { "Upgraded" } else { "Reconfigured" }, rollout.machines_done, rollout.machines))
     } }
 }

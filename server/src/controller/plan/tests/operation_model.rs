@@ -7,6 +7,7 @@
 //! is needed for one of them.
 
 mod agent;
+mod ca_rotation;
 mod cluster;
 mod invariants;
 mod leader;
@@ -17,6 +18,7 @@ mod rules;
 mod user;
 
 use muster_cluster::condition::ConditionStatus;
+use muster_proto::admin::v1::rotate_cluster_ca_request::Mode;
 use muster_secrets::seal::{DataKey, Sealer};
 use muster_state::{
     NodeName,
@@ -26,6 +28,7 @@ use muster_state::{
 use proptest::{prelude::*, test_runner::RngSeed};
 use std::sync::{Arc, LazyLock};
 
+use self::ca_rotation::Trust;
 use self::cluster::{Certificates, ClusterFile, Data, Disk, Fault, Machine};
 use self::invariants::{Invariant, Memory, Urgency};
 use self::leader::Batches;
@@ -106,7 +109,7 @@ impl Model {
         model.configure();
         model.start_server();
         model.world.add_etcd_key();
-        model.world.state.clusters.values_mut().for_each(|it| _ = it.keys.insert("ca.key".into(), sealed()));
+        model.add_ca_key();
         let key = crate::maintenance::generations::new_hash_key(&model.sealer, &model.world.cluster).unwrap();
         model.world.state.clusters.get_mut(&model.world.cluster).unwrap().file_hash_key = key;
         model.apply(&ClusterFile::default().with_new_key(0)).unwrap();
@@ -158,8 +161,16 @@ impl Model {
             let node = self.node(at)?;
             let (Disk { content, kubelet_version, certificates, member, .. }, work) = (&it.disk, self.work_of(at));
             let keys: Vec<String> = content.keys().into_iter().map(|key| key.0).collect();
-            let files =
-                (keys, content.verbosity, content.max_pods, it.disk.host.0, kubelet_version, certificates, member);
+            let files = (
+                keys,
+                content.verbosity,
+                content.max_pods,
+                it.disk.host.0,
+                kubelet_version,
+                certificates,
+                member,
+                &it.disk.trust,
+            );
             Some(format!("\n{} {work:?} {:?} {files:?} {}: {}", it.name, it.faults, node.phase, node.message))
         };
         let machines: String = self.machines.iter().enumerate().filter_map(machine).collect();
@@ -540,7 +551,7 @@ fn data_histories() -> impl Strategy<Value = Vec<Op>> {
         3 => Just(Op::RestoreFleet),
         3 => earlier().prop_map(Op::RestoreCluster),
         1 => earlier().prop_map(Op::RestoreByHand),
-        3 => Just(Op::Rewrite),
+        3 => Just(Op::Rewrite), 2 => Just(Op::RotateCa(Mode::Unspecified)),
         3 => Just(Op::Resume),
         4 => proptest::sample::select(&[Op::Pause, Op::Cancel, Op::Roll, Op::Heal][..]),
         2 => prop_oneof![machine().prop_map(|at| Op::Drain(at, Urgency::Normal)), machine().prop_map(Op::Uncordon)],

@@ -31,7 +31,7 @@ pub(super) enum DrainAction {
 
 /// The reason why a Pod is still on its Node. Reasons that need manual action sort first.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum BlockReason {
+pub(crate) enum BlockReason {
     TwoBudgets,
     NoController,
     EmptyDir,
@@ -65,7 +65,7 @@ impl BlockReason {
     }
 
     /// Formats the reason as a message. `pod` is `namespace/name`.
-    pub(super) fn describe(&self, pod: &str) -> String {
+    pub(crate) fn describe(&self, pod: &str) -> String {
         let namespace = pod.split('/').next().unwrap_or_default();
         let message = match self {
             Self::TwoBudgets => format!(

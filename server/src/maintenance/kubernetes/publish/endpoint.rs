@@ -18,7 +18,8 @@ use crate::kubernetes::http_calls::{for_each, get, text};
 /// The key of the kubeconfig in kube-proxy's ConfigMap.
 const PROXY_KUBECONFIG: &str = "kubeconfig.conf";
 /// The path that lists the Secrets of all bootstrap tokens.
-const TOKENS: &str = "/api/v1/namespaces/kube-system/secrets?fieldSelector=type%3Dbootstrap.kubernetes.io%2Ftoken";
+pub(crate) const TOKENS: &str =
+    "/api/v1/namespaces/kube-system/secrets?fieldSelector=type%3Dbootstrap.kubernetes.io%2Ftoken";
 
 fn with_endpoint(kubeconfig: &str, endpoint: &str, config_map: &str) -> Result<String, Interruption> {
     discovery::with_endpoint(kubeconfig, endpoint).ok_or_else(|| {
@@ -48,16 +49,25 @@ pub(super) async fn update_kubeadm_config(client: &Client, endpoint: &str) -> Re
 }
 
 /// Sets the server in `cluster-info`, if that ConfigMap exists.
+pub(super) async fn switch_cluster_info(client: &Client, endpoint: &str) -> Result<(), Interruption> {
+    let is_changed = update_cluster_info(client, &|current| with_endpoint(current, endpoint, CLUSTER_INFO)).await?;
+    if is_changed { Err(Interruption::Waiting(format!("{CLUSTER_INFO} is updated to {endpoint}"))) } else { Ok(()) }
+}
+
+/// Applies `edit` to the kubeconfig in `cluster-info`, if that ConfigMap exists. Returns whether it changed.
 ///
 /// The same write replaces the token signatures. kube-controller-manager would do so a moment later,
 /// but a `kubeadm join` that reads an outdated signature fails without a retry.
-pub(super) async fn update_cluster_info(client: &Client, endpoint: &str) -> Result<(), Interruption> {
+pub(crate) async fn update_cluster_info(
+    client: &Client,
+    edit: &(dyn Fn(&str) -> Result<String, Interruption> + Sync),
+) -> Result<bool, Interruption> {
     let path = format!("/api/v1/namespaces/{CLUSTER_INFO_NAMESPACE}/configmaps/{CLUSTER_INFO}");
-    let Some(object) = get::<ConfigMap>(client, &path).await? else { return Ok(()) };
+    let Some(object) = get::<ConfigMap>(client, &path).await? else { return Ok(false) };
     let current = entry(&object, CLUSTER_INFO_KEY).unwrap_or_default();
-    let kubeconfig = with_endpoint(current, endpoint, CLUSTER_INFO)?;
+    let kubeconfig = edit(current)?;
     if kubeconfig == current {
-        return Ok(());
+        return Ok(false);
     }
     // A signature whose token no longer exists is deleted.
     let (keys, prefix) = (object.data.iter().flat_map(|data| data.keys()), jws::data_key(""));
@@ -74,7 +84,7 @@ pub(super) async fn update_cluster_info(client: &Client, endpoint: &str) -> Resu
     data.insert(CLUSTER_INFO_KEY.to_owned(), kubeconfig.into());
     let metadata = json!({ "resourceVersion": object.metadata.resource_version });
     patch(client, &path, &json!({ "metadata": metadata, "data": data })).await?;
-    Err(Interruption::Waiting(format!("{CLUSTER_INFO} is updated to {endpoint}")))
+    Ok(true)
 }
 
 fn token_of(secret: &Secret) -> Option<BootstrapToken> {

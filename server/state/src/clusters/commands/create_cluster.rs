@@ -118,6 +118,7 @@ impl CreateCluster {
             deleted_nodes: std::collections::BTreeMap::new(),
             restore: None,
             renewals: BTreeMap::new(),
+            pki: Box::default(),
         };
         state.clusters.insert(id.clone(), cluster);
         state.event(false, Reason::ClusterCreated, message, Some(id.clone()), None);

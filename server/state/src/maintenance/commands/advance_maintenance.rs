@@ -17,7 +17,7 @@ use crate::{
     limits,
     maintenance::record::{Cycle, Hold, Position, Purpose, Stage, StageEntry, Step},
     message::{Message, ToMessage, msg},
-    record::{Cluster, JobKind, Node},
+    record::{Cluster, JobKind, JobKinds, Node},
     state::Context,
 };
 
@@ -120,7 +120,12 @@ impl AdvanceMaintenance {
                 // A generation's late workers are updated by the next rollout.
                 let is_complete = cluster.rolling_generation().is_some()
                     || state.nodes_of(id).all(|node| !cluster.needs_of(node).contains(JobKind::UpdateKubelet));
-                require(self.position.is_some() && is_complete && state.are_control_planes_updated(cluster))?;
+                let is_proven = cluster.maintenance.running().is_some_and(|it| {
+                    it.rotation.is_none()
+                        || (it.publication == Publication::Done
+                            && state.nodes_of(id).all(|node| cluster.rotation_needs(node) == JobKinds::default()))
+                });
+                require(is_proven && is_complete && state.are_control_planes_updated(cluster))?;
                 end_run(state, id);
             }
             MaintenanceMove::StartJob { node, kind, argument } => start_job::apply(state, id, &node, kind, argument)?,
@@ -188,7 +193,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     let Ok(cluster) = state.cluster(id) else { return };
     let (verdict, snapshot) =
         (cluster.etcd_verdict(), state.newest_snapshot(cluster).map(|it| (it.number, it.taken_ms)));
-    let switch = describe_endpoint_switch(cluster);
+    let (switch, pass) = (describe_endpoint_switch(cluster), cluster.rotation_pass());
     let reports = state.control_planes(id).filter_map(|node| node.preflight.as_ref());
     let newest = reports.filter_map(|report| VersionNumbers::of(&report.api_server_version)).max();
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
@@ -206,6 +211,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         && (generation, upgrade.at) == (None, 0)
         && newest < VersionNumbers::of(upgrade.version());
     let what = match stage {
+        _ if pass.is_some() => describe_rotation_stage(stage),
         Stage::Check if generation.is_some() => msg::stage_check_configuration(),
         Stage::Prepare if generation.is_some() => msg::stage_prepare_configuration(),
         Stage::Snapshot if generation.is_some() => msg::stage_configuration_checked(),
@@ -243,7 +249,7 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
         Stage::Settings => msg::stage_settings(),
         Stage::Kubelets => msg::stage_kubelets(),
     };
-    let version = upgrade.version().to_owned();
+    let version = pass.map_or_else(|| upgrade.version().to_owned(), |pass| pass.to_string());
     let text = msg::detail(&generation.map_or_else(|| version.to_message(), |number| msg::generation(&number)), &what);
     upgrade.stages.push(StageEntry { version, generation: generation.unwrap_or_default(), stage, at_ms: now_ms });
     upgrade.stages.drain(..upgrade.stages.len().saturating_sub(STAGES_KEPT));
@@ -257,6 +263,17 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     state.refresh_cluster(id);
 }
 
+fn describe_rotation_stage(stage: Stage) -> Message {
+    match stage {
+        Stage::ControlPlanes => msg::rotation_stage_control_planes(),
+        Stage::Kubelets => msg::rotation_stage_kubelets(),
+        Stage::Publish => msg::rotation_stage_publish(),
+        Stage::Check | Stage::Hosts | Stage::Prepare | Stage::Snapshot | Stage::Etcd | Stage::Settings => {
+            msg::stage_check_configuration()
+        }
+    }
+}
+
 /// Describes the current run of the cluster's rollout if it switches nodes to another endpoint.
 fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
     let generation = cluster.rolling_generation()?;
@@ -265,6 +282,9 @@ fn describe_endpoint_switch(cluster: &Cluster) -> Option<Message> {
 }
 
 fn end_run(state: &mut State, id: &ClusterId) {
+    if state.end_rotation_pass(id) {
+        return enter_stage(state, id, Stage::Check);
+    }
     let now_ms = state.now_ms;
     let Some(upgrade) = state.clusters.get_mut(id).and_then(|cluster| cluster.maintenance.running_mut()) else {
         return;
@@ -281,7 +301,9 @@ fn end_run(state: &mut State, id: &ClusterId) {
     }
     upgrade.ended_ms = now_ms;
     let (number, seconds) = (upgrade.number, (now_ms - upgrade.began_ms) / 1000);
-    let done = if upgrade.releases.is_empty() {
+    let done = if upgrade.rotation.is_some() {
+        msg::rollout_completed(&upgrade.target())
+    } else if upgrade.releases.is_empty() {
         msg::configuration_rollout_completed(&upgrade.last_generation, &seconds)
     } else {
         msg::upgrade_completed(&upgrade.from, &upgrade.to(), &seconds)

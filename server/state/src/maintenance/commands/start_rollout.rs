@@ -50,7 +50,7 @@ impl StartRollout {
 
     /// Checks whether the cluster's running rollout already does what this command asks for.
     pub fn is_running(&self, cluster: &Cluster) -> bool {
-        let Some(running) = cluster.maintenance.running() else { return false };
+        let Some(running) = cluster.maintenance.running().filter(|it| it.rotation.is_none()) else { return false };
         let has_generations = cluster.configuration.pending.iter().all(|it| running.generations.contains(&it.number));
         let has_release = self.releases.last().is_none_or(|own| {
             let is_same = |other: &Release| own.version == other.version && (own.files.is_empty() || own == other);
@@ -75,7 +75,11 @@ impl StartRollout {
         } else if let Some(node) = state.nodes_ahead(cluster).next() {
             return Err(Refusal::invalid("cluster", msg::records_older_than_cluster(&node.label())));
         }
-        if self.is_running(cluster) {
+        // kubeadm would render a controller manager that cannot sign with a bundle.
+        if let Some(problem) = cluster.unfinished_rotation() {
+            let is_empty = self.releases.is_empty() && self.generations(state, cluster).is_empty();
+            return if is_empty { Ok(()) } else { Err(Refusal::invalid("cluster", problem)) };
+        } else if self.is_running(cluster) {
             return Ok(());
         }
         // A replacement waits for a rollout, and a rollout waits for a node that is being removed.
@@ -108,7 +112,9 @@ impl StartRollout {
     /// Starts the rollout. Call this only after [`Self::check`] has succeeded.
     pub(crate) fn start(self, state: &mut State, now_ms: u64) {
         let Ok(cluster) = state.cluster(&self.cluster) else { return };
-        if self.is_running(cluster) {
+        if cluster.pki.rotation.is_some() {
+            return;
+        } else if self.is_running(cluster) {
             state.request_rollout_operation(&self.cluster);
             return self.update_options(state);
         }
@@ -129,32 +135,16 @@ impl StartRollout {
                 .filter(|it| it.is_managed() && cluster.addon_phase(it) == crate::record::AddonPhase::Ready)
         });
         let rollout = Rollout {
-            from: claim::word(&from),
             generations,
             last_generation,
-            publication: Publication::default(),
             releases,
-            at: 0,
-            number,
-            run: number,
-            stages: Vec::new(),
             options,
-            old_members: Vec::new(),
             inspection_from_ms: now_ms.saturating_sub(INSPECTION_AGE_MAX_MS),
-            began_ms: now_ms,
-            ended_ms: 0,
-            cancelled: false,
             addons: ready.map(|addon| addon.name.clone()).collect(),
-            key_clearance: None,
+            ..Rollout::new(&from, number, now_ms)
         };
-        if let Some(cluster) = state.clusters.get_mut(&id) {
-            cluster.maintenance.rollout = Some(rollout);
-            cluster.maintenance.automatic_blocker.clear();
-        }
         state.event(false, Reason::RolloutStarted, text, Some(id.clone()), None);
-        state.request_rollout_operation(&id);
-        enter_stage(state, &id, Stage::Check);
-        state.record_maintenance_progress(&id);
+        begin_rollout(state, &id, rollout);
     }
 
     fn update_options(self, state: &mut State) {
@@ -190,6 +180,17 @@ impl StartRollout {
     }
 }
 
+/// Makes `rollout` the cluster's running one, and begins a run.
+pub(crate) fn begin_rollout(state: &mut State, id: &ClusterId, rollout: Rollout) {
+    if let Some(cluster) = state.clusters.get_mut(id) {
+        cluster.maintenance.rollout = Some(rollout);
+        cluster.maintenance.automatic_blocker.clear();
+    }
+    state.request_rollout_operation(id);
+    enter_stage(state, id, Stage::Check);
+    state.record_maintenance_progress(id);
+}
+
 /// Lets the running rollout repair the control planes that are down, also after an earlier repair or a
 /// failed job.
 fn repeat_repairs(state: &mut State, id: &ClusterId) {
@@ -223,7 +224,13 @@ fn end_running_rollout(state: &mut State, id: &ClusterId) {
 impl Rollout {
     /// Names the version or the configuration generation that the rollout leads to.
     pub fn target(&self) -> Message {
-        if self.releases.is_empty() { msg::generation(&self.last_generation) } else { self.to().to_message() }
+        if let Some(options) = &self.rotation {
+            msg::rotation_up_to(&options.until)
+        } else if self.releases.is_empty() {
+            msg::generation(&self.last_generation)
+        } else {
+            self.to().to_message()
+        }
     }
 }
 

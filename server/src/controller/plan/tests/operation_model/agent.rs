@@ -32,7 +32,7 @@ pub(super) enum Impact {
     None,
     /// It stops the machine's components for a while.
     Restart,
-    /// It restarts the container runtime, while the containers keep running.
+    /// It restarts the container runtime or the kubelet, while the containers keep running.
     Runtime,
     JoinEtcd,
     Wipe,
@@ -49,7 +49,7 @@ impl Impact {
             K::InstallOs if matches!(job.argument(), JobArgument::OsInstall(it) if !it.wipe.is_empty()) => Self::Wipe,
             K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
             K::ReissueKubeletCertificate | K::ImportImages | K::PrepareHost | K::PreparePatch => Self::None,
-            K::UpdateHost => Self::Runtime,
+            K::UpdateHost | K::UpdateKubeletPki => Self::Runtime,
             kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
         }
@@ -116,6 +116,8 @@ impl Machine {
             control_plane_digest: control_plane.digest.clone(),
             kubelet_digest: kubelet.digest.clone(),
             has_encryption_config: has_keys,
+            control_plane_pki: disk.trust.revisions.control_plane,
+            kubelet_pki: disk.trust.revisions.kubelet,
             encryption_keys: if has_keys { disk.content.parse_encryption().fingerprints() } else { Vec::new() },
             certificates: Vec::from_iter(disk.member.is_some().then_some(certificate)),
             unready_pods: Vec::from_iter(is_unready.then(|| "kube-apiserver".to_owned())),
@@ -259,6 +261,7 @@ impl Model {
             (JobKind::ReconcileControlPlane, _) => disk.lacks_ca = false,
             (JobKind::ReissueKubeletCertificate, _) => disk.kubelet_expired = false,
             (JobKind::Reboot, _) => *boots += 1,
+            (kind, _) if kind.updates_pki() => return self.update_pki(at, kind),
             (JobKind::PrepareHost | JobKind::UpdateHost, _) => return self.configure_host(at, job),
             (JobKind::UpdateKubelet | JobKind::UpdateControlPlane, argument) => {
                 return self.update(at, job.kind, argument);
@@ -288,8 +291,13 @@ impl Model {
         }
         if matches!(kind, JobKind::Init | JobKind::JoinPrepare | JobKind::JoinWorker) {
             let (content, applied) = self.delivered(at, &self.cluster().configuration.published);
-            self.machines[at].disk =
-                Disk { content, applied, host: self.machines[at].disk.host.clone(), ..Disk::default() };
+            self.machines[at].disk = Disk {
+                content,
+                applied,
+                host: self.machines[at].disk.host.clone(),
+                trust: Trust::of_join(self.cluster()),
+                ..Disk::default()
+            };
         }
         if kind != JobKind::JoinPrepare {
             self.start_components(at, &self.cluster().spec.kubernetes.version.clone());
@@ -314,8 +322,13 @@ impl Model {
         let snapshot = self.cluster().snapshots.kept.iter().find(|it| it.number == target.snapshot).unwrap();
         let (data, Disk { content, applied, api_server_version, .. }) = self.snapshots[&snapshot.key.id].clone();
         (self.data, self.world.etcd) = (data, Vec::new());
-        self.machines[at].disk =
-            Disk { content, applied, host: self.machines[at].disk.host.clone(), ..Disk::default() };
+        self.machines[at].disk = Disk {
+            content,
+            applied,
+            host: self.machines[at].disk.host.clone(),
+            trust: Trust::of(self.cluster()),
+            ..Disk::default()
+        };
         self.start_components(at, &api_server_version);
     }
 

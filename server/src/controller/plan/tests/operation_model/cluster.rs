@@ -151,6 +151,7 @@ pub(super) struct Disk {
     /// Whether kubeadm has dropped a CA from its kubeconfigs.
     pub(super) lacks_ca: bool,
     pub(super) kubelet_expired: bool,
+    pub(super) trust: Trust,
 }
 
 #[derive(Clone)]
@@ -212,11 +213,18 @@ impl Machine {
 
     /// Checks whether its kubelet runs, and on a control plane also its static Pods.
     pub(super) fn is_up(&self) -> bool {
-        self.is_member() && !self.is_off() && self.downtime == 0 && self.disk.certificates != Certificates::Expired
+        self.is_member()
+            && !self.is_off()
+            && self.downtime == 0
+            && self.disk.certificates != Certificates::Expired
+            && !self.disk.trust.is_isolated
     }
 
     pub(super) fn is_ready(&self) -> bool {
-        self.is_up() && !self.faults.contains(&Fault::NotReady) && !self.disk.kubelet_expired
+        self.is_up()
+            && !self.faults.contains(&Fault::NotReady)
+            && !self.disk.kubelet_expired
+            && !self.disk.trust.is_cut_off
     }
 
     pub(super) fn has_api_server(&self) -> bool {

@@ -45,6 +45,8 @@ pub(super) enum Invariant {
     SplitBrain,
     /// Every running API server can read every stored object.
     Readable,
+    /// No node is cut off by a CA rotation without the user's consent, and no retired CA is trusted again.
+    Trust,
     /// If `ConfigurationApplied` is `True`, every node has the content of the last accepted file.
     Applied,
     /// The file that describes what runs is accepted, and changes nothing on the nodes.
@@ -75,6 +77,7 @@ pub(super) struct Memory {
     pub(super) budget: usize,
     pub(super) os_updates: muster_cluster::enums::OsUpdates,
     pub(super) has_domains: bool,
+    pub(super) rotation: super::ca_rotation::RotationMemory,
     /// The machines that the cluster file lists in [`OTHER_POOL`].
     pub(super) moved: BTreeSet<usize>,
     pub(super) nodes: [NodeMemory; MACHINES],
@@ -260,6 +263,11 @@ impl Model {
             JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
             JobKind::RestartKubelet => waived_by(memory.kubelet_restart).to_vec(),
             JobKind::JoinEtcd => vec![Pause, Window],
+            _ if kind.updates_pki() && self.memory.rotation.is_compromised => {
+                [waived_by(Some(Urgency::Now)), &[Quorum, Drains]].concat()
+            }
+            // A node that has missed a pass may be down until it has the keys.
+            _ if kind.updates_pki() && self.cluster().rolling_rotation().is_none() => vec![Window, Quorum, Drains],
             JobKind::RenewCertificates => match (certificates, memory.renewal) {
                 (Certificates::Expired, _) => vec![DataChanged, Pause, Window, Quorum, Drains],
                 (_, Some(Urgency::Now)) => vec![Pause, Window, Quorum],
@@ -359,6 +367,7 @@ impl Model {
     }
 
     pub(super) fn check_data(&mut self) {
+        self.check_trust();
         self.require(self.machines.iter().all(|it| it.can_read(&self.data)), Invariant::Readable, "a missing key");
         let differs = |at: usize| {
             let machine = &self.machines[at];

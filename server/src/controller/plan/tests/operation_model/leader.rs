@@ -12,9 +12,9 @@ use muster_cluster::{
 };
 use muster_state::{
     command::{
-        BeginSnapshot, KeyCheck, ObserveEtcdData, ObserveNodes, Publication, RecordAutomaticPlan, RecordDrain,
-        RecordHealth, RecordInspection, RecordKeyCheck, RecordLabels, RecordNodeDeletion, RecordPublication,
-        RecordSettings, StartRollout,
+        BeginSnapshot, KeyCheck, ObserveEtcdData, ObserveNodes, RecordAutomaticPlan, RecordDrain, RecordHealth,
+        RecordInspection, RecordKeyCheck, RecordLabels, RecordNodeDeletion, RecordPublication, RecordSettings,
+        StartRollout,
     },
     maintenance::Wait,
     record::{ApiNode, ClusterHealth, Condition, SnapshotKey},
@@ -236,7 +236,7 @@ impl Model {
         }
         if let Some(rollout) = self.cluster().maintenance.running().filter(|_| plan.waits.contains(&Wait::Publication))
         {
-            self.propose(RecordPublication { cluster, run: rollout.run, result: Publication::Done });
+            self.propose(RecordPublication { cluster, run: rollout.run, result: self.publication() });
         }
     }
 

@@ -11,7 +11,16 @@ impl Model {
         let of_machine = |at: usize| (self.machines[at].is_control_plane, self.work_of(at));
         let machines: BTreeSet<_> = (0..MACHINES).map(of_machine).filter(|(_, work)| !work.is_empty()).collect();
         let (cluster, is_gated) = (self.cluster(), !self.cluster().maintenance.gate.leases.is_empty());
-        format!("{:?}", (cluster.maintenance.stage(), cluster.restore.as_ref().map(|it| it.stage), is_gated, machines))
+        format!(
+            "{:?}",
+            (
+                cluster.maintenance.stage(),
+                cluster.rotation_pass(),
+                cluster.restore.as_ref().map(|it| it.stage),
+                is_gated,
+                machines
+            )
+        )
     }
 }
 

@@ -40,6 +40,7 @@ impl Model {
         let has_failure = self.world.state.nodes.values().any(|node| node.maintenance.failure.is_some());
         let is_healthy = self.has_quorum() && self.members().all(|it| it.has(&file) && it.is_up() && !it.disk.has_left);
         let is_blocked = is_upgrading
+            || self.cluster().pki.rotation.is_some()
             || (has_failure && self.cluster().maintenance.running().is_none())
             || self.cluster().is_restoring();
         if self.violation.is_some() || is_blocked || !is_healthy || self.healthy_members() < self.world.etcd.len() {
@@ -74,6 +75,8 @@ impl Model {
         let mut all = vec![
             (self.memory.is_window_closed, Op::OpenWindow),
             (cluster.has_changed_data(), Op::AcceptData),
+            (self.world.state.why_keys_are_stale(cluster).is_some(), Op::RotateCa(Mode::Compromised)),
+            (cluster.pki.rotation.is_some(), Op::RotateCa(Mode::Unspecified)),
             (cluster.maintenance.paused || cluster.safety_pause().is_some() || holds_joins, Op::Resume),
         ];
         for (at, node) in (0..MACHINES).filter_map(|at| Some((at, self.node(at)?))) {
@@ -83,6 +86,7 @@ impl Model {
                 (own.failure.as_ref().is_some_and(|why| why.to_string().contains("kubectl replace")), Op::Rewrite),
                 ((own.failure.is_some() && !asks_for_file(node)) || node.failure.is_some(), Op::Retry(at)),
                 (is_held && own.request.is_none() && own.removal.is_none(), Op::Uncordon(at)),
+                (self.world.state.is_node_fenced(node), Op::Power(at, PowerAction::Unfence, Urgency::Now)),
                 (machine.runs_from_memory && self.is_etcd_member(at), Op::RemoveMember(at)),
                 (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
             ]);
@@ -148,6 +152,7 @@ impl Model {
             self.world.state.renewal(node).map(|_| "renewal".to_owned()),
             (disk.certificates != Certificates::Valid).then(|| format!("{:?}", disk.certificates)),
             disk.kubelet_expired.then(|| "its kubelet's certificate".to_owned()),
+            (disk.has_joined && !disk.trust.is_current(self.cluster(), node)).then(|| "other CAs".to_owned()),
             disk.lacks_ca.then(|| "lacks a CA".to_owned()),
         ];
         work.into_iter().flatten().collect()
@@ -159,6 +164,7 @@ impl Model {
         let is_forgotten =
             |it: &Machine| it.is_off() && cluster.maintenance.left_cycles.keys().any(|name| name.as_str() == it.name);
         cluster.maintenance.running().is_none()
+            && cluster.pki.rotation.is_none()
             && self.world.state.open_operations(&cluster.id).next().is_none()
             && !cluster.restore.as_ref().is_some_and(|it| it.is_running())
             && (0..MACHINES).all(|at| self.work_of(at).is_empty())

@@ -26,6 +26,7 @@ use muster_state::{
 };
 
 use super::agent::DISK;
+use super::ca_rotation::rotations;
 use super::cluster::new_key;
 use super::*;
 use crate::maintenance::generations::{self, Observed};
@@ -92,6 +93,8 @@ pub(super) enum Op {
     Wipe(usize),
     Power(usize, PowerAction, Urgency),
     Renew(Urgency),
+    /// Starts the next passes of a CA rotation, and confirms the plan.
+    RotateCa(Mode),
     /// Ages the certificates of one control plane, or of all.
     Age(Option<usize>, Certificates),
     LoseCa(usize),
@@ -197,7 +200,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Inject(worker, Fault::Disconnected), Op::Drain(worker, Normal)],
         vec![Op::Inject(worker, Fault::BlockedDrain), Op::Reboot(worker, Normal)],
     ];
-    [control_plane, worker].into_iter().flat_map(of_node).chain(others).collect()
+    [control_plane, worker].into_iter().flat_map(of_node).chain(others).chain(rotations()).collect()
 }
 
 /// Returns the item that is `age` places before the last, or the first if there are too few.
@@ -219,10 +222,7 @@ impl Model {
             Op::Apply(edit) => self.apply_edit(edit),
             Op::Roll => self.start_rollout(&[], Urgency::Normal),
             Op::Upgrade(urgency) => self.start_rollout(&[NEXT_VERSION], urgency),
-            Op::Rewrite => {
-                let key = self.machines.iter().find_map(Machine::write_key);
-                key.into_iter().for_each(|key| self.data.objects = [key].into());
-            }
+            Op::Rewrite => self.rewrite(),
             Op::Drain(at, urgency) => self.maintain_node(at, NodeAction::Drain, urgency),
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
             Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
@@ -244,6 +244,7 @@ impl Model {
             Op::Wipe(at) => self.consent_to_wipe(at),
             Op::Power(at, action, urgency) => self.request_power(at, action, urgency),
             Op::Renew(urgency) => self.renew(urgency),
+            Op::RotateCa(mode) => self.rotate_ca(mode),
             Op::Age(only, certificates) => self.age(only, certificates),
             Op::ExpireKubelet(at) => self.machines[at].disk.kubelet_expired = self.machines[at].disk.has_joined,
             Op::LoseCa(at) => self.machines[at].disk.lacks_ca = self.machines[at].disk.has_joined,
@@ -298,6 +299,11 @@ impl Model {
         spec.pools.iter_mut().for_each(|pool| pool.os_updates = memory.os_updates);
         spec.pools[1].max_unavailable = memory.budget.into();
         spec.pools[1].max_failed = u32::from(memory.budget > 1);
+    }
+
+    fn rewrite(&mut self) {
+        let key = self.machines.iter().find_map(Machine::write_key);
+        key.into_iter().for_each(|key| self.data.objects = [key].into());
     }
 
     fn consent_to_wipe(&mut self, at: usize) {

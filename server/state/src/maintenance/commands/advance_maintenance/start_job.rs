@@ -30,6 +30,8 @@ pub(super) fn apply(
         return state.start_ca_repair(id);
     } else if kind == JobKind::ReissueKubeletCertificate {
         return state.start_kubelet_repair(id);
+    } else if kind.updates_pki() {
+        return state.start_rotation_job(cluster_id, id, kind);
     } else if kind == JobKind::ImportImages {
         return state.start_import(id);
     } else if kind == JobKind::PreparePatch {

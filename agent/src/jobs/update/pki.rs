@@ -1,0 +1,176 @@
+//! The jobs of a CA rotation. They compare the node's files with the PKI in their payload, so they are the
+//! same for every pass, and for a node that has missed some. See docs/clusters/rotate-ca.md.
+
+pub(crate) mod files;
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use muster_cluster::Cause;
+use muster_cluster::ca_rotation::Revisions;
+use muster_cluster::certificates::RenewalSettings;
+use muster_cluster::maintenance::upgrade::Target;
+use rustls_pki_types::{CertificateDer, pem::PemObject as _};
+use tokio::time::Instant;
+use zeroize::Zeroizing;
+
+use super::change::Change;
+use super::health::Awaited;
+use super::{READY_TIMEOUT, Upgrade, renewal};
+use crate::clients::api::{self, KUBELET, Request};
+use crate::host::content::{read_content, read_text};
+use crate::host::static_pods::{ETCD, PODS};
+use crate::host::{Host, commands};
+use crate::instruction::JobKind;
+use crate::jobs::configuration::Scope;
+use crate::jobs::configuration::render::WORK;
+use crate::jobs::kubeadm::certificates::{self, CA, LEAVES, Leaf, PKI, first_block, is_signed_by};
+use crate::jobs::kubeadm::existing_node::CA_FILE;
+use crate::jobs::kubeadm::{Kubeadm, Scrubber, kubelet_certificate};
+use crate::jobs::{Job, JobReporter, done, failed, write_failure};
+use crate::preflight::JoinProgress;
+use crate::report::{JobResult, Observations};
+use files::{CA_DATA, CLIENT_DATA, DesiredPki, embed, embedded};
+
+impl Kubeadm {
+    /// Runs `update-control-plane-pki` or `update-kubelet-pki`.
+    pub(crate) async fn update_pki(&self, job: &Job, reporter: &JobReporter) -> JobResult {
+        let (host, scrubber, target) = (self.host.as_ref(), Scrubber::new(&job.payload.scrub), Target::default());
+        let upgrade = Upgrade { kubeadm: self, host, job, reporter, scrubber, target, started_at_ms: host.unix_ms() };
+        let outcome = Box::pin(upgrade.execute()).await;
+        if outcome != Err(JobResult::Stopped) {
+            reporter.send_preflight(Box::pin(self.preflight(JoinProgress { joined: true, begun: true })).await).await;
+        }
+        outcome.map_or_else(|outcome| outcome, JobResult::Succeeded)
+    }
+}
+
+/// Checks whether the first CA of `bundle` has signed the certificate, or the kubeconfig's client, at `path`.
+fn is_current(host: &dyn Host, path: &str, bundle: &[u8]) -> bool {
+    let certificate = CertificateDer::from_pem_slice(read_text(host, path).as_bytes()).ok();
+    certificate.or_else(|| Some(api::certificates(host, path).ok()?.1)).is_some_and(|it| is_signed_by(&it, bundle))
+}
+
+impl Upgrade<'_> {
+    /// Updates the control plane or the kubelet, and then records its revision.
+    pub(super) async fn apply_pki(&self) -> Result<Observations, JobResult> {
+        let pki = DesiredPki::of(&self.job.payload)
+            .ok_or_else(|| failed(Cause::PayloadUnreadable, "the server sent no keys"))?;
+        pki.check_not_stale(self.host)?;
+        self.phase("certificates");
+        let (own, Revisions { control_plane, kubelet }) = (certificates::revisions(self.host), pki.update.revisions);
+        let (restarted, loaded) = if self.job.kind == JobKind::UpdateControlPlanePki {
+            (Box::pin(self.update_control_plane_pki(&pki)).await?, Revisions { control_plane, ..own })
+        } else {
+            Box::pin(self.update_kubelet_pki(&pki)).await?;
+            ("kubelet".to_owned(), Revisions { kubelet, ..own })
+        };
+        files::record(self.host, loaded)?;
+        Ok(done(format!("the node has the cluster's current keys; restarted: {restarted}")))
+    }
+
+    async fn update_control_plane_pki(&self, pki: &DesiredPki<'_>) -> Result<String, JobResult> {
+        let (host, mut change) = (self.host, Change::keeping_baseline(self.host, Scope::ControlPlane));
+        self.check_processes_visible(&PODS)?;
+        let reissued = Box::pin(self.reissue_leaves(pki, &mut change)).await;
+        host.remove_all(WORK).map_err(write_failure(WORK)).and(reissued)?;
+        pki.plan_control_plane(host, &mut change)?;
+        if change.files.is_empty() && pki.update.has_overlap {
+            return Ok(change.describe_restarts());
+        }
+        pki.check_control_plane(host)?;
+        // Components reload some of these files, but only a restart tests them on new connections.
+        let changes_etcd = change.files.keys().any(|path| path.starts_with(&format!("{PKI}/etcd/")));
+        change.pods.extend(PODS.into_iter().filter(|pod| *pod != ETCD || changes_etcd));
+        let (summary, names) = (change.describe_restarts(), Vec::from_iter(change.pods.iter().map(|pod| pod.name)));
+        let before = host.pod_processes(&names);
+        if pki.update.has_overlap {
+            Box::pin(self.apply(change)).await?;
+        } else {
+            // etcd has no quorum until most members have the new keys, and the old ones must not return.
+            let restarted = Box::pin(self.apply_without_rollback(&change)).await?;
+            Box::pin(self.poll_static_pods(restarted.logs, Awaited::Running(&change.pods))).await?;
+        }
+        match host.pod_processes(&names).into_iter().find(|process| before.contains(process)) {
+            Some(old) => {
+                Err(failed(Cause::ControlPlaneUnhealthy, format!("{} did not restart: reboot the node", old.program)))
+            }
+            None => Ok(summary),
+        }
+    }
+
+    /// Has kubeadm issue, in [`WORK`], each certificate that another CA than the current one has signed.
+    async fn reissue_leaves(&self, pki: &DesiredPki<'_>, change: &mut Change) -> Result<(), JobResult> {
+        let host = self.host;
+        // Without a transaction, a crash may have left a new certificate beside its old key.
+        let is_due = |leaf: &Leaf| {
+            let is_outdated = |bundle| !(pki.update.has_overlap && is_current(host, &leaf.path(), bundle));
+            host.exists(&leaf.path()) && pki.bundle(leaf.ca).is_some_and(is_outdated)
+        };
+        let version = commands::first_line(host, "kubeadm", &["version", "-o", "short"]).await;
+        let settings = renewal::configuration(host, &version, &self.job.node_name, RenewalSettings::default(), WORK)
+            .ok_or_else(|| failed(Cause::KubeadmMissing, "kubeadm is not on this machine, or does not run"))?;
+        let stage = |path: &str, content: &[u8]| host.write_atomic(path, 0o600, content).map_err(write_failure(WORK));
+        let config = format!("{WORK}/kubeadm.yaml");
+        host.make_private_dir(WORK).map_err(write_failure(WORK))?;
+        stage(&config, settings.as_bytes())?;
+        pki.key_files().try_for_each(|file| stage(&file.path.replacen(PKI, WORK, 1), &file.content))?;
+        for leaf in LEAVES.into_iter().filter(is_due) {
+            let (name, path, staged) = (leaf.kubeadm_name(), leaf.path(), format!("{WORK}/{}", leaf.file));
+            let read = |path: &str| read_content(host, path).unwrap_or_default();
+            if let Some(key) = leaf.key_path() {
+                stage(&staged, &read(&path))?;
+                self.run("kubeadm", &["certs", "renew", &name, "--config", &config]).await?;
+                change.write(&path, 0o644, &read(&staged));
+                change.write(&key, 0o600, &read(&key.replacen(PKI, WORK, 1)));
+            } else {
+                // `certs renew` knows only the kubeconfigs in /etc/kubernetes.
+                let phase = ["init", "phase", "kubeconfig", name.trim_end_matches(".conf")];
+                self.run("kubeadm", &[&phase[..], &["--config", &config, "--kubeconfig-dir", WORK]].concat()).await?;
+                for field in CLIENT_DATA {
+                    embed(host, change, &path, field, &embedded(&read(&staged), field).unwrap_or_default())?;
+                }
+            }
+            if !change.files.contains_key(&path) || !is_current(host, &staged, pki.bundle(leaf.ca).unwrap_or_default())
+            {
+                let message = format!("{path} was not reissued: replace it with a file that kubeadm has generated");
+                return Err(failed(Cause::InvalidConfiguration, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Updates the kubelet's CAs and certificates. It always restarts the kubelet, which then requests new
+    /// tokens for its Pods. The files are not rolled back, because the old ones may be distrusted.
+    async fn update_kubelet_pki(&self, pki: &DesiredPki<'_>) -> Result<(), JobResult> {
+        let (host, mut change) = (self.host, Change::keeping_baseline(self.host, Scope::Kubelet));
+        if let Some(bundle) = pki.bundle(CA) {
+            if !is_current(host, KUBELET, bundle) {
+                let issued = self.kubeadm.request_kubelet_certificate(self.job, self.reporter).await;
+                issued.map_err(|diagnosis| failed(diagnosis.cause, diagnosis.message))?;
+                let pem = read_content(host, kubelet_certificate::CURRENT).unwrap_or_default();
+                let parts: [&[u8]; 2] = pem.split_at(first_block(&pem).len()).into();
+                for (field, part) in CLIENT_DATA.into_iter().zip(parts) {
+                    embed(host, &mut change, KUBELET, field, &Zeroizing::new(STANDARD.encode(part)))?;
+                }
+            }
+            change.ensure(host, CA_FILE, 0o644, bundle);
+            embed(host, &mut change, KUBELET, CA_DATA, &STANDARD.encode(bundle))?;
+            change.write_files(host)?;
+            if !is_current(host, KUBELET, bundle) {
+                let message = format!(
+                    "{KUBELET} has no certificate from the current CA: make it name {}",
+                    kubelet_certificate::CURRENT
+                );
+                return Err(failed(Cause::InvalidConfiguration, message));
+            }
+            kubelet_certificate::remove_foreign(host, bundle).map_err(write_failure("the kubelet's certificates"))?;
+        }
+        // Without an overlap, the API servers may still be starting.
+        let (request, started_at) = (Request::get_node(&self.job.node_name), Instant::now());
+        while let Err(failure) = api::call(host, KUBELET, &request).await {
+            self.pause(started_at, READY_TIMEOUT, failure.cause, &failure.message).await?;
+        }
+        Box::pin(self.restart(&[], async { Ok(()) })).await?;
+        self.await_heartbeat("the kubelet does not renew its Lease with the new keys: see `journalctl -u kubelet`")
+            .await
+    }
+}

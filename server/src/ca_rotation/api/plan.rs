@@ -1,0 +1,152 @@
+//! Describes the next passes of a rotation, what blocks them, and what they cannot renew.
+
+use muster_cluster::{ca_rotation::SigningKey, claim};
+use muster_proto::admin::v1::{CaRotationPlan, RolloutPlan, rollout_plan::Step};
+use muster_state::{State, ca_rotation::record::RotationPass, record::Cluster};
+
+use super::Intent;
+use crate::{
+    ca_rotation::{
+        keys,
+        kubernetes::{self, Remaining, list_names},
+    },
+    context::Server,
+    kubernetes::access::is_simulated,
+};
+
+/// The estimated duration of one control plane's update.
+const CONTROL_PLANE_SECONDS: u32 = 30;
+/// The estimated duration of one kubelet's update.
+const KUBELET_SECONDS: u32 = 10;
+const PASSES: [(RotationPass, &str); 4] = [
+    (RotationPass::Trust, "trust the new keys beside the current ones, restarting one control plane at a time"),
+    (RotationPass::Reissue, "change the signing keys, and reissue the certificates of control planes and kubelets"),
+    (RotationPass::Distrust, "stop trusting the keys that no longer sign; this cannot be undone"),
+    (RotationPass::Replace, "replace the keys and certificates without an overlap; this cannot be undone"),
+];
+
+/// Returns the blockers that the records show.
+pub(super) fn blockers(state: &State, cluster: &Cluster, intent: &Intent) -> Vec<String> {
+    let mut all = Vec::from_iter(
+        state.rotation_blockers(cluster, intent.new_keys(), intent.until).iter().map(ToString::to_string),
+    );
+    let Some(keys) = intent.new_keys() else { return all };
+    let members = cluster.etcd.iter().flat_map(|view| &view.members).map(|it| &it.member);
+    let managed = Vec::from_iter(
+        state.control_planes(&cluster.id).filter_map(|node| state.member_of(node)).map(|it| &it.member.id),
+    );
+    for member in members.filter(|member| !managed.contains(&&member.id)) {
+        all.push(format!(
+            "etcd member {} has no agent: adopt its node, or remove the member",
+            claim::word(&member.name)
+        ));
+    }
+    let stale =
+        state.newest_snapshot(cluster).filter(|it| !it.content.simulated).map_or(&[][..], |it| &it.content.stale_pki);
+    for ca in keys.iter().filter_map(|key| cluster.trusted(*key)).filter(|_| intent.until != RotationPass::Replace) {
+        if stale.contains(&ca.name) {
+            all.push(format!(
+                "{} was replaced outside Muster: import the cluster again, or use --compromised",
+                ca.name
+            ));
+        } else if (1..=state.wall_ms(state.now_ms)).contains(&ca.not_after_ms) {
+            all.push(format!("{} has expired, so there can be no overlap: use --compromised", ca.name));
+        }
+    }
+    all
+}
+
+fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<String> {
+    let (replaces, has_ca) = (intent.until == RotationPass::Replace, intent.keys.contains(&SigningKey::Cluster));
+    let omitted = SigningKey::ALL.iter().filter(|key| intent.action.is_none() && !intent.keys.contains(key));
+    let omitted =
+        omitted.filter_map(|key| cluster.why_not_rotatable(*key)).map(|why| format!("{why}; it stays unchanged"));
+    let outage = format!(
+        "OUTAGE: the API is unavailable for about {} s, Nodes are not Ready until their kubelets have restarted, and Pods that use \
+         the API fail until they restart; pauses, windows and maxUnavailable do not apply",
+        (control_planes + 1) * CONTROL_PLANE_SECONDS
+    );
+    let kubeconfigs = format!(
+        "kubeconfigs from the distrusted CA stop working, including copies of admin.conf: run `muster kubeconfig {}` again",
+        cluster.spec.name
+    );
+    let all = [
+        (replaces, outage.as_str()),
+        (
+            !replaces && cluster.pki.rotation.as_ref().is_some_and(|it| it.is_undone),
+            "this completes an undo: the cluster keeps its ORIGINAL keys, and the new ones are distrusted",
+        ),
+        (replaces, "if a Muster server was compromised, first rotate the fleet's keys (docs/clusters/rotate-ca.md)"),
+        (!replaces && control_planes == 1, "the API is unavailable while the only control plane restarts in each pass"),
+        (
+            intent.action.is_none(),
+            "join commands are revoked; upgrades, configuration changes and control plane joins wait for the rotation",
+        ),
+        (
+            has_ca && intent.from == RotationPass::Trust && keys::forbids_cross_signing(cluster),
+            "the CA has a path length of 0, so running Pods lose the API in the reissue pass: use --until trust, and restart them first",
+        ),
+        (has_ca && intent.until.is_final(), &kubeconfigs),
+        (
+            intent.keys.contains(&SigningKey::ServiceAccount) && intent.until.is_final(),
+            "tokens from the distrusted key stop working: those from `kubectl create token`, and those that a Pod reads only once",
+        ),
+    ];
+    omitted.chain(all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())).collect()
+}
+
+fn describe(remaining: &Remaining) -> impl Iterator<Item = String> {
+    let lists = [
+        (&remaining.nodes.absent, "workers are cut off until their agents have updated them"),
+        (&remaining.nodes.unmanaged, "Nodes have no agent, and must be adopted first or join again"),
+        (&remaining.nodes.excluded, "locked or removed nodes get no keys"),
+        (&remaining.token_secrets, "legacy token Secrets stop working until you clear their data.token"),
+        (&remaining.restartable_pods, "Pods predate the new CA, and can be restarted within their budgets"),
+        (&remaining.other_pods, "Pods predate the new CA, and you must restart them"),
+    ];
+    lists
+        .into_iter()
+        .filter(|(names, _)| !names.is_empty())
+        .map(|(names, what)| format!("these {what}: {}", list_names(names)))
+}
+
+/// Builds the plan from the records and from the cluster's API.
+pub(super) async fn build(server: &Server, cluster: &Cluster, intent: &Intent) -> CaRotationPlan {
+    let (mut plan, is_simulated) = server.store.read(|state| {
+        let mut plan =
+            RolloutPlan { blockers: blockers(state, cluster, intent), disruptive: true, ..RolloutPlan::default() };
+        for node in state.nodes_of(&cluster.id).filter(|node| node.has_joined()) {
+            *if node.is_control_plane() { &mut plan.control_planes } else { &mut plan.workers } += 1;
+        }
+        (plan, is_simulated(state, cluster))
+    });
+    let seconds = plan.control_planes * (CONTROL_PLANE_SECONDS + KUBELET_SECONDS) + plan.workers * KUBELET_SECONDS;
+    for (pass, text) in PASSES.into_iter().filter(|(pass, _)| (intent.from..=intent.until).contains(pass)) {
+        plan.steps.push(Step { version: pass.to_string(), text: text.to_owned(), seconds });
+        plan.seconds += seconds;
+    }
+    plan.warnings = warnings(cluster, intent, plan.control_planes);
+    let (replaces, mut remaining) = (intent.until == RotationPass::Replace, Remaining::default());
+    let is_last_chance =
+        intent.until == RotationPass::Distrust && cluster.rotation_pass() == Some(RotationPass::Reissue);
+    if !is_simulated && plan.blockers.is_empty() {
+        if replaces || is_last_chance {
+            match Box::pin(kubernetes::remaining(server, cluster, &intent.keys, intent.until)).await {
+                Ok(found) => remaining = found,
+                Err(why) if replaces => plan.warnings.push(format!("the cluster cannot be inspected: {why}")),
+                Err(why) => plan.blockers.push(format!("the cluster cannot be inspected: {why}")),
+            }
+        } else if intent.action.is_none() {
+            plan.blockers.extend(Box::pin(kubernetes::check_start(server, cluster, &intent.keys)).await.err());
+        }
+    }
+    plan.warnings.extend(describe(&remaining));
+    CaRotationPlan {
+        rollout: Some(plan),
+        keys: intent.keys.iter().map(ToString::to_string).collect(),
+        revision: cluster.pki.revisions.control_plane,
+        completes: intent.until.is_final(),
+        restartable_pods: u32::try_from(remaining.restartable_pods.len()).unwrap_or(u32::MAX),
+        stranded_nodes: remaining.nodes.into_names(),
+    }
+}

@@ -1,0 +1,238 @@
+//! Rotates a cluster's CAs and its service account key (docs/clusters/rotate-ca.md).
+//!
+//! Each pass changes the cluster's stored bundles and signers, and gives them a new revision. One run of
+//! the rollout then updates the nodes that report an older revision. A node that has missed its run gets
+//! the same job as a task.
+
+pub(crate) mod commands;
+pub(crate) mod messages;
+pub mod record;
+
+use muster_cluster::{JobArgument, JobKinds, ca_rotation::SigningKey};
+
+use crate::{
+    ClusterId, NodeId, Reason, Refusal, State,
+    disruption::{Override, control_planes::why_unable},
+    maintenance::{commands::advance_maintenance::require, record::Cycle},
+    message::{Message, msg},
+    record::{CaCertificate, Cluster, Job, JobInput, JobKind, JobState, Node},
+};
+use record::{RotationOptions, RotationPass};
+
+/// The jobs of a rotation, in the order in which a node needs them.
+const JOBS: [JobKind; 2] = [JobKind::UpdateControlPlanePki, JobKind::UpdateKubeletPki];
+/// The number of retired pins that are kept, enough for 32 rotations. Older snapshots cannot be restored.
+const RETIRED_MAX: usize = 96;
+/// The attempts at a kubelet's update before the rollout stops. One fails if its server stops while signing.
+const KUBELET_ATTEMPTS: u32 = 3;
+/// The overrides for a node that has missed a pass. It may be cut off until it has the keys.
+pub(crate) const CATCH_UP: &[Override] = &[Override::Repair];
+
+impl Cluster {
+    /// Returns the current pass of the unfinished rotation, if there is one.
+    pub fn rotation_pass(&self) -> Option<RotationPass> {
+        self.pki.rotation.as_ref().map(|rotation| rotation.pass)
+    }
+
+    /// Returns the options of the running rollout, if it applies a rotation.
+    pub fn rolling_rotation(&self) -> Option<&RotationOptions> {
+        self.maintenance.running()?.rotation.as_ref()
+    }
+
+    /// Checks whether the unfinished rotation includes `key`.
+    pub fn is_rotating(&self, key: SigningKey) -> bool {
+        self.pki.rotation.as_ref().is_some_and(|rotation| rotation.keys.contains_key(&key))
+    }
+
+    /// Returns the advice to complete the cluster's rotation, if one is unfinished.
+    pub fn unfinished_rotation(&self) -> Option<Message> {
+        self.pki.rotation.as_ref().map(|_| msg::rotation_unfinished(&self.spec.name))
+    }
+
+    /// Returns the certificates or public keys that the cluster trusts for `key`, with the signer first.
+    pub fn trusted(&self, key: SigningKey) -> Option<CaCertificate> {
+        let (name, pem) = (key.public_file().to_owned(), self.service_account_public.clone());
+        if key == SigningKey::ServiceAccount {
+            return (!pem.is_empty()).then_some(CaCertificate { name, pem, pins: Vec::new(), not_after_ms: 0 });
+        }
+        self.certificates.iter().find(|ca| ca.name == name).cloned()
+    }
+
+    /// Returns why Muster cannot rotate `key`, if there is a reason.
+    pub fn why_not_rotatable(&self, key: SigningKey) -> Option<Message> {
+        let needs_token = self.credentials.as_ref().is_some_and(|it| it.user.is_empty()) && !self.issues_certificates();
+        if key == SigningKey::Etcd && self.spec.has_external_etcd() {
+            Some(msg::rotation_of_external_etcd())
+        } else if !self.keys.contains_key(key.private_file()) || self.trusted(key).is_none() {
+            Some(msg::rotation_lacks_key(&key, &key.private_file()))
+        } else {
+            (key == SigningKey::ServiceAccount && needs_token).then(msg::rotation_ends_credentials)
+        }
+    }
+
+    /// Changes the stored bundles and signers to those of `pass`. The leader also calls this on copies of
+    /// the record, to connect with one version of the keys.
+    pub fn arrange_keys(&mut self, pass: RotationPass) {
+        for (key, slots) in self.pki.rotation.iter_mut().flat_map(|rotation| &mut rotation.keys) {
+            let swaps = matches!(pass, RotationPass::Reissue | RotationPass::Replace);
+            if let Some(private) = self.keys.get_mut(key.private_file()).filter(|_| swaps) {
+                std::mem::swap(private, &mut slots.standby.private);
+                std::mem::swap(&mut slots.active, &mut slots.standby.public);
+            }
+            let mut bundle = slots.active.clone();
+            if !pass.is_final() {
+                bundle.pem = [bundle.pem.trim_end(), &slots.standby.public.pem].join("\n");
+                bundle.pins.extend_from_slice(&slots.standby.public.pins);
+            }
+            if *key == SigningKey::ServiceAccount {
+                self.service_account_public = bundle.pem;
+            } else if let Some(stored) = self.certificates.iter_mut().find(|ca| ca.name == key.public_file()) {
+                *stored = bundle;
+            }
+        }
+    }
+
+    /// Checks whether a joined node has yet to load the keys that the job `kind` delivers.
+    pub fn lacks_keys(&self, node: &Node, kind: JobKind) -> bool {
+        let (wanted, Some(report)) = (self.pki.revisions, &node.preflight) else { return false };
+        let is_outdated = match kind == JobKind::UpdateControlPlanePki {
+            true => node.is_control_plane() && report.control_plane_pki < wanted.control_plane,
+            false => report.kubelet_pki < wanted.kubelet,
+        };
+        is_outdated && node.has_joined()
+    }
+
+    /// Returns the jobs that `node` still needs in the rollout of the current pass. It waits for every
+    /// control plane, but not for a worker that is away.
+    pub fn rotation_needs(&self, node: &Node) -> JobKinds {
+        let own = &node.maintenance;
+        let is_skipped = self.maintenance.running().is_some_and(|rollout| rollout.number == own.skipped_in);
+        // Without an overlap, its removal needs the quorum that only the others' updates restore.
+        let is_leaving = own.removal.is_some() && self.rotation_pass() == Some(RotationPass::Replace);
+        let is_away = |kind| {
+            why_unable(node, kind).is_some()
+                || own.removal.is_some()
+                || own.cycle.as_ref().is_some_and(Cycle::is_at_work)
+        };
+        let needs = |kind: &JobKind| {
+            // The agent reports its new revision before the result of its job.
+            node.maintenance_job().is_some_and(|job| job.kind == *kind)
+                || (self.lacks_keys(node, *kind) && ((node.is_control_plane() && !is_leaving) || !is_away(*kind)))
+        };
+        JOBS.into_iter().filter(needs).filter(|_| node.locked.is_none() && !is_skipped).collect()
+    }
+}
+
+impl Node {
+    fn failed_job(&self, kind: JobKind) -> Option<&Job> {
+        self.jobs.iter().rfind(|job| job.kind == kind).filter(|job| job.state == JobState::Failed)
+    }
+}
+
+impl Job {
+    /// Checks whether the rollout repeats this failed job instead of stopping.
+    pub(crate) fn has_attempts_left(&self) -> bool {
+        self.kind == JobKind::UpdateKubeletPki && self.failures < KUBELET_ATTEMPTS
+    }
+}
+
+impl State {
+    /// Returns the advice for a cluster whose nodes have later keys than its record, which then comes from
+    /// an old backup. Revisions from before an import do not count.
+    pub fn why_keys_are_stale(&self, cluster: &Cluster) -> Option<Message> {
+        let known = cluster.pki.revisions.control_plane.max(cluster.created_ms);
+        // A worker is less trusted, so it counts only if no control plane can be asked.
+        let asks_workers =
+            !self.control_planes(&cluster.id).any(|it| it.has_joined() && it.attached.is_some() && it.locked.is_none());
+        let is_ahead = |node: &&Node| {
+            let revision = node.preflight.as_ref().map_or(0, |it| it.control_plane_pki.max(it.kubelet_pki));
+            revision > known && node.locked.is_none() && node.has_joined() && (asks_workers || node.is_control_plane())
+        };
+        self.nodes_of(&cluster.id).find(is_ahead).map(|node| msg::keys_older_than_cluster(&node.label()))
+    }
+
+    /// Begins `pass` of the cluster's rotation.
+    fn enter_rotation_pass(&mut self, id: &ClusterId, pass: RotationPass) {
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
+        cluster.arrange_keys(pass);
+        // A kubelet that restarts requests new tokens for its Pods.
+        let signs_tokens = matches!(pass, RotationPass::Reissue | RotationPass::Replace);
+        let restarts_kubelets = cluster.is_rotating(SigningKey::Cluster)
+            || (signs_tokens && cluster.is_rotating(SigningKey::ServiceAccount));
+        cluster.certificates_ending |= std::mem::take(&mut cluster.certificates_uploaded_ms) != 0;
+        let pki = &mut cluster.pki;
+        let Some(rotation) = &mut pki.rotation else { return };
+        (rotation.pass, rotation.is_verified) = (pass, false);
+        pki.revisions.control_plane = self.now_ms.max(pki.revisions.control_plane.max(cluster.created_ms) + 1);
+        if restarts_kubelets {
+            pki.revisions.kubelet = pki.revisions.control_plane;
+        }
+        if pass.is_final() {
+            pki.retired.extend(rotation.keys.values().flat_map(|slots| slots.standby.public.pins.clone()));
+            pki.retired.drain(..pki.retired.len().saturating_sub(RETIRED_MAX));
+        }
+        let text = msg::rotation_pass_started(&pass, &Message::list(rotation.keys.keys()));
+        self.event(pass == RotationPass::Replace, Reason::RolloutAdvanced, text, Some(id.clone()), None);
+        self.request_backup();
+        self.touch_cluster(id);
+    }
+
+    /// Ends the rotation's current pass. Returns `true` if the rollout continues with the next one.
+    pub(crate) fn end_rotation_pass(&mut self, id: &ClusterId) -> bool {
+        let Some(cluster) = self.clusters.get_mut(id) else { return false };
+        let until = cluster.rolling_rotation().map(|options| options.until);
+        let Some((rotation, until)) = cluster.pki.rotation.as_mut().zip(until) else { return false };
+        rotation.is_verified = true;
+        let next = match rotation.pass {
+            RotationPass::Trust => RotationPass::Reissue,
+            RotationPass::Reissue => RotationPass::Distrust,
+            RotationPass::Distrust | RotationPass::Replace => {
+                cluster.pki.rotation = None;
+                return false;
+            }
+        };
+        if next <= until {
+            self.enter_rotation_pass(id, next);
+        }
+        next <= until
+    }
+
+    /// Returns the job with which `node` catches up on a pass that it has missed, unless it must back off.
+    pub(crate) fn missed_keys_job(&self, node: &Node, now_ms: u64) -> Option<JobKind> {
+        let cluster = self.clusters.get(&node.placement()?.cluster)?;
+        let kind = JOBS.into_iter().find(|kind| cluster.lacks_keys(node, *kind))?;
+        let is_settled =
+            cluster.rolling_rotation().is_none() && cluster.pki.rotation.as_ref().is_none_or(|it| it.is_verified);
+        let is_free = why_unable(node, kind).is_none()
+            && node.maintenance.removal.is_none()
+            && !node.open_jobs().any(|job| job.kind.updates_pki())
+            && node.failed_job(kind).is_none_or(|job| now_ms >= job.retry_at_ms());
+        (is_settled && is_free && self.why_keys_are_stale(cluster).is_none()).then_some(kind)
+    }
+
+    /// Gives a node a job of the rotation, as a part of the running rollout or else as a task.
+    pub(crate) fn start_rotation_job(
+        &mut self,
+        cluster: &ClusterId,
+        id: &NodeId,
+        kind: JobKind,
+    ) -> Result<(), Refusal> {
+        let (cluster, node) = (self.cluster(cluster)?, self.node(id)?);
+        let (input, overrides) = if let Some(rollout) = cluster.maintenance.running().filter(|it| it.rotation.is_some())
+        {
+            // A kubelet that restarts earlier could get tokens from an API server with the old key.
+            let is_in_order = kind == JobKind::UpdateControlPlanePki || self.are_control_planes_updated(cluster);
+            let is_idle = node.maintenance_job().is_none() && node.maintenance.failure.is_none();
+            require(cluster.rotation_needs(node).contains(kind) && is_in_order && is_idle)?;
+            (JobInput::Maintenance(JobArgument::None), rollout.overrides())
+        } else {
+            require(self.missed_keys_job(node, self.now_ms) == Some(kind))?;
+            (JobInput::Task(JobArgument::None), CATCH_UP)
+        };
+        let (permit, failures) =
+            (self.permit(id, kind, overrides)?, node.failed_job(kind).map_or(0, |job| job.failures));
+        self.add_job(permit, |job| Job { input, failures, ..job });
+        self.refresh_if_exclusive(kind, id);
+        Ok(())
+    }
+}

@@ -1,0 +1,213 @@
+//! The state machine command that starts, continues or undoes a CA rotation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use muster_cluster::ca_rotation::SigningKey;
+use serde::{Deserialize, Serialize};
+
+use super::record::{KeyPair, Rotation, RotationOptions, RotationPass, Slots};
+use crate::{
+    ClusterId, NodeId, Reason, Refusal, State, TokenId,
+    disruption::control_planes::why_unable,
+    maintenance::{
+        commands::start_rollout::begin_rollout,
+        record::{Rollout, RolloutOptions},
+    },
+    message::{Message, msg},
+    record::{Cluster, JobKind, Node, SealedSecret},
+    state::Context,
+};
+
+/// Starts a rollout that applies passes of a CA rotation. If one is running, changes its options and
+/// repeats its failed steps.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RotateClusterCa {
+    /// The cluster.
+    pub cluster: ClusterId,
+    /// The revision of the cluster's PKI that the user's plan was made for.
+    pub revision: u64,
+    /// The change to the rotation.
+    pub action: RotationAction,
+    /// What the rollout does. [`RotationPass::Replace`] as its last pass skips the overlap.
+    pub options: RotationOptions,
+    /// Whether the rollout also runs outside the cluster's maintenance windows.
+    pub ignores_window: bool,
+}
+
+/// A change to a cluster's rotation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[serde(deny_unknown_fields)]
+#[strum(serialize_all = "lowercase")]
+pub enum RotationAction {
+    /// Begins a rotation. Only one without an overlap may replace an unfinished one.
+    Begin {
+        /// The new keys.
+        keys: BTreeMap<SigningKey, KeyPair>,
+        /// The new cluster CA, signed by the old one, as PEM. May be empty.
+        cross_signed: String,
+        /// The new kubeadm certificate key, sealed.
+        certificate_key: SealedSecret,
+    },
+    /// Continues the unfinished rotation.
+    Continue,
+    /// Returns to the keys that the unfinished rotation began with.
+    Undo,
+}
+
+impl State {
+    /// Returns why a rotation cannot run up to the pass `until` now. `new_keys` is set if it begins.
+    pub fn rotation_blockers(
+        &self,
+        cluster: &Cluster,
+        new_keys: Option<&BTreeSet<SigningKey>>,
+        until: RotationPass,
+    ) -> Vec<Message> {
+        let replaces = until == RotationPass::Replace;
+        let other = cluster.maintenance.running().filter(|rollout| rollout.rotation.is_none());
+        let is_replaced =
+            |key| new_keys.is_some_and(|new| new.contains(key)) || cluster.why_not_rotatable(*key).is_some();
+        let mut all = vec![
+            cluster.is_restoring().then(msg::cluster_is_restored),
+            cluster.may_be_outdated().then(msg::rotation_needs_current_records),
+            other.map(|rollout| msg::rollout_in_progress(&rollout.target())),
+            self.why_keys_are_stale(cluster).filter(|_| !(replaces && SigningKey::ALL.iter().all(is_replaced))),
+        ];
+        let Some(keys) = new_keys else { return all.into_iter().flatten().collect() };
+        let omitted = SigningKey::ALL.iter().find(|key| cluster.is_rotating(**key) && !keys.contains(key));
+        let mut joined = self.control_planes(&cluster.id).filter(|node| node.has_joined() && node.locked.is_none());
+        all.extend([
+            keys.is_empty().then(msg::rotation_needs_keys),
+            if replaces { omitted.map(|key| msg::rotation_omits_key(key)) } else { cluster.unfinished_rotation() },
+            joined.next().is_none().then(msg::rotation_needs_control_plane),
+        ]);
+        all.extend(keys.iter().map(|key| cluster.why_not_rotatable(*key)));
+        let takes_part = |node: &&Node| !(node.steps.is_empty() || (replaces && node.locked.is_some()));
+        all.extend(self.control_planes(&cluster.id).filter(takes_part).map(|node| {
+            let why = why_unable(node, JobKind::UpdateControlPlanePki)
+                .or_else(|| (!node.has_joined()).then(msg::not_joined_yet))
+                .or_else(|| node.maintenance.removal.as_ref().map(|_| msg::node_is_being_removed()))
+                .or_else(|| node.why_not_back())?;
+            Some(msg::rotation_needs_node(&node.label(), &why))
+        }));
+        all.into_iter().flatten().collect()
+    }
+}
+
+impl RotateClusterCa {
+    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        if let Some(problem) = self.problem(state, state.cluster(&self.cluster)?) {
+            return Err(Refusal::invalid("cluster", problem));
+        }
+        let Self { cluster: id, action, options, ignores_window, .. } = self;
+        match action {
+            RotationAction::Begin { keys, cross_signed, certificate_key } => {
+                state.check_sealed(keys.values().map(|pair| &pair.private).chain([&certificate_key]))?;
+                state.cluster_mut(&id)?.certificate_key = certificate_key;
+                let pass = if options.until == RotationPass::Replace { options.until } else { RotationPass::Trust };
+                begin(state, &id, keys, cross_signed, pass);
+            }
+            RotationAction::Continue => {}
+            RotationAction::Undo => undo(state, &id),
+        }
+        let cluster = state.cluster(&id)?;
+        let new = || Rollout::new(&cluster.spec.kubernetes.version, state.last_event + 1, context.now_ms);
+        let rollout = cluster.maintenance.running().cloned().unwrap_or_else(new);
+        let text = msg::rotation_request(&"apply", &cluster.spec.name, &options.until);
+        let general = RolloutOptions { ignores_window, ..RolloutOptions::default() }.or(&rollout.options);
+        state.event(false, Reason::RolloutStarted, text, Some(id.clone()), None);
+        begin_rollout(state, &id, Rollout { rotation: Some(options), options: general, ..rollout });
+        let failed = state.nodes_of(&id).filter(|node| node.has_failed_rotation()).map(|node| node.id.clone());
+        failed.collect::<Vec<NodeId>>().iter().for_each(|node| state.retry_maintenance(node));
+        Ok(())
+    }
+
+    /// Returns why the command would be rejected for `cluster`, if it would.
+    pub fn problem(&self, state: &State, cluster: &Cluster) -> Option<Message> {
+        use RotationPass::{Distrust, Reissue, Replace, Trust};
+        let (until, mut new_keys) = (self.options.until, None);
+        let allowed: &[RotationPass] = match (&self.action, &cluster.pki.rotation) {
+            _ if self.revision != cluster.pki.revisions.control_plane => return Some(msg::rotation_changed()),
+            (RotationAction::Begin { keys, .. }, _) => {
+                new_keys = Some(keys.keys().copied().collect());
+                &[Trust, Reissue, Replace]
+            }
+            (_, None) => return Some(msg::rotation_not_begun()),
+            (RotationAction::Undo, Some(it)) if it.pass.is_final() || it.is_undone => {
+                return Some(msg::rotation_is_final());
+            }
+            (RotationAction::Undo, Some(it)) => {
+                if it.pass == Trust {
+                    &[Distrust]
+                } else {
+                    &[Reissue]
+                }
+            }
+            (RotationAction::Continue, Some(it)) => match it.pass {
+                Trust => &[Trust, Reissue],
+                Reissue if it.is_verified => &[Reissue, Distrust],
+                Reissue | Distrust | Replace => std::slice::from_ref(&it.pass),
+            },
+        };
+        let blocker = state.rotation_blockers(cluster, new_keys.as_ref(), until).into_iter().next();
+        blocker.or_else(|| (!allowed.contains(&until)).then(msg::rotation_needs_reissue))
+    }
+
+    /// Describes the request for the audit log.
+    pub(crate) fn describe(&self, cluster: &dyn crate::message::ToMessage) -> Message {
+        let request = msg::rotation_request(&<&str>::from(&self.action), cluster, &self.options.until);
+        let RotationAction::Begin { keys, .. } = &self.action else { return request };
+        msg::detail(&request, &Message::list(keys.keys()))
+    }
+}
+
+impl Node {
+    /// Checks whether a job of a rotation is what has stopped the node's maintenance.
+    pub(crate) fn has_failed_rotation(&self) -> bool {
+        let last = self.jobs.iter().rfind(|job| job.is_maintenance());
+        self.maintenance.failure.is_some()
+            && last.is_some_and(|job| job.kind.updates_pki() && self.failed_job(job.kind).is_some())
+    }
+}
+
+fn begin(
+    state: &mut State,
+    id: &ClusterId,
+    new: BTreeMap<SigningKey, KeyPair>,
+    cross_signed: String,
+    pass: RotationPass,
+) {
+    let wall_ms = state.wall_ms(state.now_ms);
+    let Some(cluster) = state.clusters.get_mut(id) else { return };
+    cluster.pki.rotated.extend(new.keys());
+    let keys =
+        new.into_iter().filter_map(|(key, standby)| Some((key, Slots { active: cluster.trusted(key)?, standby })));
+    cluster.pki.rotation =
+        Some(Rotation { pass, is_verified: false, is_undone: false, keys: keys.collect(), cross_signed });
+    // The imported kubeconfig would stop working, so the leader changes to certificates of its own.
+    let ends_kubeconfig = cluster.is_rotating(SigningKey::Cluster) || cluster.is_rotating(SigningKey::ServiceAccount);
+    if ends_kubeconfig && cluster.issues_certificates() && cluster.credentials.take().is_some() {
+        cluster.rbac_installed = false;
+    }
+    let rotates_ca = cluster.is_rotating(SigningKey::Cluster);
+    if rotates_ca {
+        cluster.pki.tokens_from_ms = wall_ms;
+    }
+    // Join commands hold the old pin or certificate key. A running join keeps its token, unless that may be stolen.
+    let ended = state.bootstrap_tokens_of(id).filter(|it| it.purpose.node().is_none() || pass == RotationPass::Replace);
+    ended
+        .map(|token| token.id.clone())
+        .collect::<Vec<TokenId>>()
+        .iter()
+        .for_each(|it| state.revoke_bootstrap_token(it));
+    state.enter_rotation_pass(id, pass);
+}
+
+/// Makes the original keys sign again, or distrusts the new ones if they have signed nothing.
+fn undo(state: &mut State, id: &ClusterId) {
+    let Some(rotation) = state.clusters.get_mut(id).and_then(|cluster| cluster.pki.rotation.as_mut()) else { return };
+    rotation.is_undone = true;
+    rotation.cross_signed.clear();
+    let pass = if rotation.pass == RotationPass::Trust { RotationPass::Distrust } else { RotationPass::Reissue };
+    state.enter_rotation_pass(id, pass);
+}
