@@ -15,11 +15,11 @@ use std::{
 };
 
 use axum::{
-    extract::Request,
-    middleware::{Next, from_fn},
+    extract::{Request, State},
+    middleware::{Next, from_fn_with_state},
     response::Response,
 };
-use http::{Extensions, Uri, header};
+use http::{Extensions, Uri};
 use muster_cli::{
     client::Session,
     dashboard::{
@@ -58,8 +58,6 @@ const SESSION_TTL: Duration = Duration::from_secs(8 * 3600);
 /// Maximum number of browser sessions. When it is exceeded, the user with the most sessions loses
 /// one.
 const SESSIONS_MAX: usize = 256;
-/// Content type of the event stream, which stays open as long as the page does.
-const EVENT_STREAM_CONTENT_TYPE: &str = "text/event-stream";
 
 /// The session store of this server's web dashboard. Cheap to clone.
 #[derive(Clone)]
@@ -117,17 +115,17 @@ pub async fn serve<S>(
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    connection::serve(incoming, router(sessions).layer(from_fn(keep_event_stream_open)), shutdown).await;
+    connection::serve(incoming, router(sessions.clone()).layer(from_fn_with_state(sessions, keep_open)), shutdown)
+        .await;
 }
 
-/// Exempts a page's event stream from the connection lifetime limit.
-async fn keep_event_stream_open(request: Request, next: Next) -> Response {
-    let download = request.extensions().get::<Download>().cloned();
-    let answer = next.run(request).await;
-    if answer.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == EVENT_STREAM_CONTENT_TYPE) {
-        download.iter().for_each(Download::mark_started);
+/// Lets a signed-in user's response outlast the connection's lifetime. An event stream stays open, and
+/// a plan can take many seconds.
+async fn keep_open(State(sessions): State<DashboardSessions>, request: Request, next: Next) -> Response {
+    if sessions.site().cookie_of(request.headers()).is_some_and(|cookie| sessions.viewer(cookie).is_some()) {
+        request.extensions().get::<Download>().into_iter().for_each(Download::mark_started);
     }
-    answer
+    next.run(request).await
 }
 
 impl DashboardSessions {

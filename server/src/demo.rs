@@ -235,7 +235,7 @@ async fn run_scenario(
     let own = servers.enrolment_urls();
     let endpoint =
         EnrolmentEndpoint::new(if own.is_empty() { &status.enrolment_urls } else { &own }, &status.root_pin)?;
-    machines.have_faults = args.upgrade;
+    machines.have_faults = args.upgrade || args.keep;
     let mut report = Report::begin(servers.usage());
     for pool in &spec.pools {
         if pool.nodes.is_empty() {

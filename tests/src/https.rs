@@ -1,5 +1,6 @@
 //! A plain HTTPS client that, like a browser, trusts a web CA instead of the fleet's pin.
 
+use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -163,6 +164,26 @@ impl HttpsClient {
     /// See [`HttpsClient::begin`].
     pub fn get(&self, path: &str) -> Result<Reply> {
         self.send_request(&format!("GET {path}"), "\r\n")
+    }
+
+    /// Fetches `paths` and every page that they link to, directly or not.
+    ///
+    /// # Errors
+    /// Fails if a request fails.
+    pub fn crawl(&self, paths: &[&str]) -> Result<BTreeMap<String, Reply>> {
+        let (mut next, mut pages) = (paths.iter().map(|&path| path.to_owned()).collect::<Vec<_>>(), BTreeMap::new());
+        while let Some(path) = next.pop() {
+            if pages.contains_key(&path) {
+                continue;
+            }
+            let reply = self.get(&path)?;
+            for before in [r#"href="/"#, r#"src="/"#] {
+                let targets = reply.body.split(before).skip(1).filter_map(|rest| rest.split(['"', '#']).next());
+                next.extend(targets.map(|target| format!("/{}", target.replace("&amp;", "&"))));
+            }
+            pages.insert(path, reply);
+        }
+        Ok(pages)
     }
 
     /// Posts a form with the given `Origin` header.

@@ -48,15 +48,24 @@ async fn read(
     session.read(lines, &mut each).await.map(drop)
 }
 
+/// Calls `each` for the records from `since` onwards, oldest first.
+pub(crate) async fn records(
+    since: muster_proto::Timestamp,
+    session: &Session,
+    mut each: impl FnMut(AuditRecord),
+) -> Result<(), Failure> {
+    // The final signature line does not parse as a record and is skipped.
+    read(ExportAuditRequest { since: Some(since) }, session, |line| {
+        serde_json::from_str(&line).into_iter().for_each(&mut each);
+        Ok(())
+    })
+    .await
+}
+
 async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let since = args.since.time(console.now());
     let mut items: Vec<AuditRecord> = Vec::new();
-    // The final signature line does not parse as a record and is skipped.
-    read(ExportAuditRequest { since: Some(since) }, session, |line| {
-        items.extend(serde_json::from_str::<AuditRecord>(&line));
-        Ok(())
-    })
-    .await?;
+    records(since, session, |record| items.push(record)).await?;
     if !console.is_human_readable() {
         return console.document(&Document::new("AuditRecordList", &Items { items: &items }));
     }

@@ -6,7 +6,7 @@ mod completion;
 mod dashboard_link;
 pub(crate) mod describe;
 pub(crate) mod enrolment;
-mod events;
+pub(crate) mod events;
 pub(crate) mod fingerprint;
 pub(crate) mod get;
 mod help;

@@ -4,7 +4,7 @@
 //! in-process calls.
 //!
 //! - `cache` caches the fleet's records and keeps them up to date.
-//! - `machines`, `racks`, `eta` and `timeline` derive views from the records.
+//! - `machines`, `table`, `racks`, `eta` and `timeline` derive views from the records.
 //! - `choices` lists the options offered to a user, and `actions` executes them.
 //! - `notices` stores an action's result for the next page.
 //! - `pages` renders HTML that works without scripts.
@@ -24,6 +24,7 @@ mod notices;
 mod pages;
 mod racks;
 mod sign_in;
+mod table;
 pub(crate) mod timeline;
 
 use std::io;

@@ -62,6 +62,11 @@ pub(crate) async fn take(
     console: &mut Console,
 ) -> Result<EtcdSnapshot, Failure> {
     let _spinner = console.spinner("taking the snapshot");
+    take_quietly(request, session).await
+}
+
+/// Takes a snapshot, and returns it once it is stored.
+pub(crate) async fn take_quietly(request: TakeEtcdSnapshotRequest, session: &Session) -> Result<EtcdSnapshot, Failure> {
     let responses = session.call(async |client| client.clusters().take_etcd_snapshot(request.clone()).await).await?;
     let taken = first_message(responses).await?;
     taken.ok_or_else(|| Failure::new(Exit::Failed, "the server ended the call before the etcd snapshot was stored"))

@@ -83,6 +83,20 @@ pub(super) async fn run(
     Ok(Exit::Done)
 }
 
+/// Returns a kubeconfig, in YAML, for any machine on which `muster` is installed. It contains no secrets.
+pub(crate) fn for_download(cluster: &Cluster) -> Result<String, Failure> {
+    let endpoint = parse_address(&show::endpoint(cluster))?;
+    let user = json!({ "exec": {
+        "apiVersion": credential::API_VERSION,
+        "command": "muster",
+        "args": ["kubeconfig", cluster.id, "--credential", "--timeout=10s"],
+        "interactiveMode": "Never",
+        "installHint": "install muster, and add it to PATH",
+    } });
+    let name = plain(&format!("muster-{}", show::cluster_name(cluster)));
+    file::yaml(&kubeconfig(&name, cluster, (&endpoint, &endpoint), &user))
+}
+
 fn parse_address(text: &str) -> Result<Endpoint, Failure> {
     text.parse::<Endpoint>().map_err(|error| Failure::new(Exit::Invalid, plain(&error.to_string())))
 }

@@ -10,6 +10,7 @@ use crate::client::{Session, request_id};
 use crate::command::get::{Item as _, show};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
+pub(crate) use output::{node_progress, requester, state};
 pub(crate) use wait::{finish, follow};
 
 /// Subcommands of `muster operation`.

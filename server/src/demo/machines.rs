@@ -12,6 +12,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use muster_agent::{FactSource, Facts, ServerUrl, Settings, Simulator, SimulatorOptions, Token};
+use muster_cluster::install::disk::Disk;
 use muster_trust::Pin;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
@@ -22,6 +23,8 @@ use muster_cli::muster_token::MusterToken;
 
 /// Name of the file in a machine's directory that lists its injected faults.
 const FAULTS: &str = "simulator.faults";
+/// Number of racks that the machines are spread over.
+const RACKS: u32 = 4;
 
 /// Name prefix of the demo's temporary directories.
 pub(super) const DIRECTORY_PREFIX: &str = "muster-simulator-";
@@ -124,11 +127,17 @@ impl Machines {
         let (run, number) = (self.simulator, u32::try_from(self.all.len() + 1).unwrap_or(u32::MAX));
         let [_, high, middle, low] = number.to_be_bytes();
         let [first, second] = run.to_be_bytes();
+        let cpus: u32 = 16 << (number / RACKS % 3);
         Facts {
             uuid: format!("{run:08x}-0000-4000-8000-{number:012x}"),
             serial: format!("SIMULATED-{run:04x}-{number}"),
             macs: vec![format!("02:{first:02x}:{second:02x}:{high:02x}:{middle:02x}:{low:02x}")],
             hostname: name.to_owned(),
+            product: "Simulated".to_owned(),
+            cpus,
+            memory_mib: u64::from(cpus) * 4096,
+            disks: vec![Disk { name: "nvme0n1".to_owned(), size: u64::from(cpus) << 36, ..Disk::default() }],
+            labels: [("rack".to_owned(), format!("rack-{}", (number - 1) % RACKS + 1))].into(),
             addresses: vec![Ipv4Addr::from_bits(Ipv4Addr::new(198, 18, 0, 0).to_bits() + number).to_string()],
             ..Facts::default()
         }

@@ -187,8 +187,10 @@ impl<'a> Renderer<'a> {
         {
             if has_failed && wire.stopped.is_empty() {
                 wire.stopped = format!("{name}: {text}");
-                wire.next =
-                    format!("muster describe node {name}, and once it is fixed: muster operation retry {}", wire.id);
+                wire.next = format!(
+                    "`muster describe node {name}`, and once it is fixed: `muster operation retry {}`",
+                    wire.id
+                );
             }
             wire.waits.extend((wire.waits.len() < LISTED_WAITS_MAX).then(|| format!("{name}: {text}")));
         }

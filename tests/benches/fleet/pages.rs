@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::interval;
 
 use crate::muster::Muster;
-use crate::system::{System, Writer, cpu, wait_until_idle};
+use crate::system::{System, Writer, cpu, memory, wait_until_idle};
 
 /// Number of machine updates per second.
 const CHANGES_PER_SECOND: u64 = 100;
@@ -33,7 +33,8 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     })?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    let base_url = link.split_once("/sign-in").context("a link to sign in")?.0.to_owned();
+    let base_url = link.split_once("/sign-in").context("a link to sign in")?.0.to_owned() + "/machines";
+    browser.press("nav a[href='/machines']").await?;
     wait_for_text(&browser, &format!("of {machines} machines")).await?;
 
     browser.open(&base_url).await?;
@@ -51,10 +52,13 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
     let changed = started_at.elapsed();
     writer.restore(machines - 1).await?;
 
+    time_pages(&browser).await?;
+
     for _ in 1..pages {
         browser.open_in_new_tab(&base_url).await?;
     }
     let with = load(muster, seconds).await?;
+    println!("memory of `muster dashboard`: {} MiB", memory(&[dashboard.id()])? >> 20);
     browser.close().await?;
     // Repeat without the browser competing for cores. The servers' work is the same, because they
     // send each update once, to the dashboard process.
@@ -70,6 +74,23 @@ pub(crate) async fn measure(muster: &Muster, machines: usize, pages: usize, seco
         "servers with {pages} pages: {with:.1} % of a core; with `muster dashboard` and no browser: {baseline:.1} %; without, before and \
          after: {before:.1} and {after:.1} %"
     );
+    Ok(())
+}
+
+/// Prints the size of each page in the navigation, and the median time of 3 requests for it.
+async fn time_pages(browser: &Browser) -> Result<()> {
+    for path in ["/", "/clusters", "/machines", "/operations", "/audit", "/access"] {
+        let script = format!(
+            "const at = performance.now(); fetch('{path}').then((it) => it.text())\
+             .then((text) => arguments[0]([Math.round(performance.now() - at), text.length]))"
+        );
+        let mut runs: Vec<(u64, u64)> = Vec::new();
+        for _ in 0..3 {
+            runs.push(serde_json::from_value(browser.run(&script).await?)?);
+        }
+        runs.sort_unstable();
+        println!("{path}: {} ms, {} bytes", runs[1].0, runs[1].1);
+    }
     Ok(())
 }
 

@@ -26,6 +26,11 @@ pub struct Background {
 }
 
 impl Background {
+    /// Returns the process ID.
+    pub fn id(&self) -> u32 {
+        self.process.id()
+    }
+
     /// Waits for the command to exit and returns its exit code.
     ///
     /// # Errors

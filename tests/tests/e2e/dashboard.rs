@@ -9,6 +9,7 @@ use muster_tests::raw::Applicant;
 use muster_tests::{
     Browser, ClusterFile, EnrolmentEndpoint, LONG_TIMEOUT, SHORT_TIMEOUT, Server, eventually, eventually_async,
 };
+use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -25,6 +26,15 @@ async fn wait_for_text(browser: &Browser, within: Duration, words: &[&str]) -> R
         if words.iter().all(|word| text.contains(word)) { Ok(text) } else { Err(text) }
     })
     .await
+}
+
+/// Waits until the demo's `log` contains `what`, and returns the next word.
+fn word_after(log: &Path, what: &str) -> Result<String> {
+    eventually(what, 3 * LONG_TIMEOUT, || {
+        let text = std::fs::read_to_string(log).unwrap_or_default();
+        let rest = text.split_once(what).and_then(|(_, rest)| rest.split_whitespace().next().map(str::to_owned));
+        rest.ok_or(text)
+    })
 }
 
 /// Checks the page for serious or critical accessibility violations with axe-core.
@@ -50,17 +60,11 @@ async fn user_can_approve_a_machine_in_the_dashboard_after_a_leader_failover() -
     let browser = Browser::start(host.home()).await?;
     let log = host.home().join("simulator.log");
     let _simulator = host.begin(&["demo", "--keep", "--nodes", MACHINES], &log)?;
-    let said = |what: &str| {
-        eventually(what, 3 * LONG_TIMEOUT, || {
-            let text = std::fs::read_to_string(&log).unwrap_or_default();
-            let rest = text.split_once(what).and_then(|(_, rest)| rest.split_whitespace().next().map(str::to_owned));
-            rest.ok_or(text)
-        })
-    };
+    let said = |what| word_after(&log, what);
     let link = said("Watch it: ")?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    wait_for_text(&browser, LONG_TIMEOUT, &["Fleet", "3 of 3 servers", " joining"]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["Overview", "3 of 3 servers", " joining"]).await?;
     // The simulation kills the leader when half of the machines have joined.
     wait_for_text(&browser, 2 * LONG_TIMEOUT, &["197 of 197", "3 of 3\n", "2 of 3 servers"]).await?;
     check_accessibility(&browser, "fleet").await?;
@@ -72,10 +76,12 @@ async fn user_can_approve_a_machine_in_the_dashboard_after_a_leader_failover() -
     let servers = status["enrolmentUrls"].as_array().context("no servers")?.iter().filter_map(|url| url.as_str());
     let endpoint = EnrolmentEndpoint { server: servers.collect::<Vec<_>>().join(","), ..host.endpoint()? };
     machine.run(&endpoint, None, &[])?;
-    wait_for_text(&browser, LONG_TIMEOUT, &["Needs action", HOST_NAME, "PendingApproval"]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["Needs action", HOST_NAME]).await?;
+    browser.press("nav a[href='/machines']").await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["201 of 201 machines", HOST_NAME, "PendingApproval"]).await?;
     browser.save_screenshot("fleet.png").await?;
     browser.type_into("input[type=search]", "img src").await?;
-    wait_for_text(&browser, SHORT_TIMEOUT, &["1 of 201 machines"]).await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["\n1 of 201 machines"]).await?;
     browser.press("#machines tbody a").await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["Approve machine", HOST_NAME, &machine.fingerprint()?]).await?;
     check_accessibility(&browser, "machine").await?;
@@ -100,7 +106,7 @@ async fn user_can_approve_a_machine_in_the_dashboard_after_a_leader_failover() -
     // A browser opens at most 6 connections per host, but a user may have more tabs open.
     for _ in 0..7 {
         browser.open_in_new_tab(base_url).await?;
-        wait_for_text(&browser, SHORT_TIMEOUT, &["201 machines"]).await?;
+        wait_for_text(&browser, SHORT_TIMEOUT, &[" of 201"]).await?;
     }
     let nodes = host.json(&["get", "nodes"])?;
     let is_it = |node: &&serde_json::Value| node["facts"]["hostname"] == HOST_NAME;
@@ -133,7 +139,7 @@ async fn open_dashboard_with(
     })?;
     browser.open(&link).await?;
     browser.press("button").await?;
-    wait_for_text(browser, LONG_TIMEOUT, &["Fleet"]).await?;
+    wait_for_text(browser, LONG_TIMEOUT, &["Overview"]).await?;
     Ok(dashboard)
 }
 
@@ -220,7 +226,7 @@ async fn dashboard_shows_the_current_health_conditions_of_a_cluster() -> Result<
 
     let _dashboard = open_dashboard(&server, &browser).await?;
     wait_for_text_in(&browser, "#cluster-prod", &["Healthy"]).await?;
-    browser.press("#cluster-prod h2 a").await?;
+    browser.press("#cluster-prod h3 a").await?;
     wait_for_text_in(&browser, "#condition-DNSReady", &["True"]).await?;
     wait_for_text_in(&browser, "#versions tbody", &["cp1", "v1.36.2"]).await?;
     wait_for_text_in(&browser, "#etcd tbody", &["cp1", "voter"]).await?;
@@ -251,11 +257,91 @@ async fn dashboard_shows_the_current_health_conditions_of_a_cluster() -> Result<
     let config = format!("--config={directory}/config.toml");
     let _as_viewer = open_dashboard_with(&server, &browser, "viewer.log", &[&config]).await?;
     wait_for_text_in(&browser, "#cluster-prod", &["Healthy"]).await?;
-    browser.press("#cluster-prod h2 a").await?;
+    browser.press("#cluster-prod h3 a").await?;
     wait_for_text_in(&browser, "#nodes", &["cp1", "w1"]).await?;
-    let buttons =
-        browser.run("arguments[0](document.querySelectorAll('#content :is(button, summary)').length)").await?;
+    let buttons = browser
+        .run("arguments[0](document.querySelectorAll('#content :is(form, .confirm, #upgrade, #patch)').length)")
+        .await?;
     ensure!(buttons == 0, "a viewer has {buttons} buttons");
+    let said = browser.console().await?;
+    ensure!(said.is_empty(), "{said:#?}");
+    browser.close().await
+}
+
+/// Waits for `words`, and checks the page on a phone in dark colours and on a desktop in light ones.
+async fn check_page(browser: &Browser, words: &[&str]) -> Result<()> {
+    wait_for_text(browser, 2 * LONG_TIMEOUT, words).await?;
+    for (width, scheme) in [(390, "dark"), (1440, "light")] {
+        let screen = json!({"width": width, "height": 844, "deviceScaleFactor": 1, "mobile": false});
+        browser.devtools("Emulation.setDeviceMetricsOverride", screen).await?;
+        let media = json!({"features": [{"name": "prefers-color-scheme", "value": scheme}]});
+        browser.devtools("Emulation.setEmulatedMedia", media).await?;
+        check_accessibility(browser, &format!("{words:?}, {scheme}")).await?;
+        let fits = browser.run("arguments[0](document.documentElement.scrollWidth <= innerWidth)").await?;
+        ensure!(fits == true, "{words:?} is wider than {width} pixels");
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "e2e: needs Chromium"]
+async fn user_upgrades_the_demo_cluster_and_retries_a_failed_node() -> Result<()> {
+    let mut host = Server::prepared("info")?;
+    let (browser, log) = (Browser::start(host.home()).await?, host.home().join("demo.log"));
+    let _demo = host.begin(&["demo", "--keep", "--servers=1", "--nodes=3", "--control-planes=1"], &log)?;
+    let config = word_after(&log, "MUSTER_CONFIG=")?;
+    host.use_credentials(Path::new(&config));
+    let machines = Path::new(&config).ancestors().map(|it| it.join("machines")).find(|it| it.is_dir());
+    let machines = machines.context("the demo has no machine directories")?;
+    let faults = machines.join("worker-2/simulator.faults");
+    std::fs::write(&faults, "Fails=update-kubelet")?;
+
+    browser.open(&word_after(&log, "Watch it: ")?).await?;
+    check_page(&browser, &["Open the dashboard"]).await?;
+    browser.press("button").await?;
+    check_page(&browser, &["No problems", "Healthy"]).await?;
+    browser.press("#cluster-demo a").await?;
+    check_page(&browser, &["conditions are healthy", "Download kubeconfig"]).await?;
+    browser.press("#upgrade").await?;
+    wait_for_text(&browser, SHORT_TIMEOUT, &["Enter a version"]).await?;
+    browser.type_into("[name=to]", "v1.36.3").await?;
+    browser.press("#options button").await?;
+    check_page(&browser, &["Start upgrade to v1.36.3"]).await?;
+
+    browser.run("arguments[0](document.getElementById('start').action += '&now=true')").await?;
+    browser.press("#start button").await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["The plan has changed"]).await?;
+    ensure!(!host.done(&["operation", "list"])?.contains("upgrade"), "an upgrade started without a review");
+    browser.press("#start button").await?;
+    check_page(&browser, &["Upgrade of demo", "Stopped", "control-planes", "kubelets", "worker-2"]).await?;
+    browser.press(".copy").await?;
+    wait_for_text_in(&browser, "#toast", &["Copied"]).await?;
+    std::fs::write(&faults, "")?;
+    browser.press("[id^=do-retry] button").await?;
+    wait_for_text_in(&browser, "#heading", &["Succeeded"]).await?;
+    let nodes = host.nodes()?;
+    ensure!(nodes.iter().filter(|it| it["preflight"]["kubeletVersion"] == "v1.36.3").count() == 3, "{nodes:?}");
+
+    browser.press("#operation a[href='/cluster/demo']").await?;
+    confirm_action(&browser, "[id^=do-snapshot]", "was stored.").await?;
+    // The failure keeps the patch open until it is cancelled.
+    std::fs::write(&faults, "Fails=prepare-patch")?;
+    browser.press("#patch").await?;
+    check_page(&browser, &["Install all updates on 3 machines"]).await?;
+    browser.press("#start button").await?;
+    confirm_action(&browser, "[id^=do-cancel]", "was cancelled.").await?;
+    for (link, words) in [
+        ("[href='/operations']", &["History", "Succeeded", "Cancelled"][..]),
+        ("[href='/clusters']", &["Last snapshot", "v1.36.3"]),
+        ("[href='/audit']", &["StartRollout", "RetryOperation", "CancelOperation"]),
+        ("[href='/access']", &["Tokens"]),
+        ("[href='/machines']", &["3 of 3 machines", "64 GiB", "rack-1"]),
+        ("#machines tbody a", &["Identity"]),
+        ("#logs", &["Jobs", "containerd"]),
+    ] {
+        browser.press(link).await?;
+        check_page(&browser, words).await?;
+    }
     let said = browser.console().await?;
     ensure!(said.is_empty(), "{said:#?}");
     browser.close().await

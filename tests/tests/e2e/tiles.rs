@@ -142,6 +142,8 @@ async fn mobile_dashboard_showing_2000_machines_meets_traffic_and_latency_limits
     browser.devtools("Emulation.setTouchEmulationEnabled", json!({"enabled": true})).await?;
     browser.open(&link).await?;
     browser.press("button").await?;
+    browser.press("nav a[href='/machines']").await?;
+    wait_until_true(&browser, "!!document.getElementById('table')").await?;
     wait_until_true(&browser, &format!("document.querySelectorAll('.tiles a').length == {INITIAL_MACHINES}")).await?;
     let fits = "[...document.querySelectorAll('.tiles a')].map((it) => it.getBoundingClientRect())\
                 .every((it) => it.width >= 5 && it.right <= 390 && it.bottom <= 844)";

@@ -72,6 +72,8 @@ impl MonitoredFleet {
     }
 
     fn page(&self) -> Result<String> {
+        let expand = "arguments[0](document.querySelectorAll('.fix details').forEach((it) => it.open = true))";
+        self.runtime.block_on(self.browser.run(expand))?;
         self.runtime.block_on(self.browser.text())
     }
 

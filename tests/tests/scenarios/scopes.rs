@@ -211,6 +211,9 @@ fn cluster_administrator_manages_its_cluster_and_sees_only_it_in_the_dashboard()
     let status = as_team(&["status"])?;
     ensure!(status.contains("own") && !status.contains("victim") && !status.contains("unassigned"), "{status}");
 
+    for node in ["own-cp", "victim-cp"] {
+        server.done(&["node", "restart-kubelet", node, "--no-wait"])?;
+    }
     // The fleet's administrator signs in first, so that a shared cache would hold everything.
     let mut browsers = Vec::new();
     for (config, sees_all) in [(server.user_config(), true), (team.clone(), false)] {
@@ -222,6 +225,24 @@ fn cluster_administrator_manages_its_cluster_and_sees_only_it_in_the_dashboard()
         })?;
         ensure!(sees_all || !page.contains("victim") && !page.contains("unassigned"), "{page}");
         browsers.push(browser);
+    }
+    // The limited user also requests every page that the administrator can reach.
+    let all = browsers[0].crawl(&["/", "/upgrade?cluster=victim&to=v1.36.3"])?;
+    for start in
+        ["/audit", "/clusters", "/machines", "/operations", "/operation/", "/logs/", "/patch", "/cluster/victim/"]
+    {
+        ensure!(
+            all.iter().any(|(path, it)| path.starts_with(start) && it.body.contains("victim")),
+            "{start}: {:?}",
+            all.keys()
+        );
+    }
+    let own = browsers[1].crawl(&all.keys().map(String::as_str).collect::<Vec<_>>())?;
+    ensure!(own["/operations"].body.contains("restart of own-cp"), "{:?}", own["/operations"]);
+    for (path, reply) in own {
+        // The links of a filtered table repeat the filter that the user has sent.
+        let page = if path.contains("cluster=victim") { reply.body.replace("cluster=victim", "") } else { reply.body };
+        ensure!(!page.contains("victim") && !page.contains("unassigned"), "{path}: {page}");
     }
     ensure!(fs::read(&team)? == credentials, "the credentials file was modified");
     // The last administrator of the fleet cannot leave it to the administrator of one cluster.

@@ -45,21 +45,13 @@ impl Dashboard<'_> {
 
     /// Crawls and saves every linked page. Returns the visited paths.
     fn fetch_all(&mut self) -> Result<BTreeSet<String>> {
-        let (mut next, mut seen) = (vec!["/".to_owned(), "/no-such-page".to_owned()], BTreeSet::new());
-        while let Some(path) = next.pop() {
-            if !seen.insert(path.clone()) {
-                continue;
-            }
-            let reply = self.mobile.get(&path)?;
-            Self::keep(self.collection, &path, &reply)?;
-            let targets = |before: &str| {
-                let all = reply.body.split(before).skip(1).filter_map(|rest| rest.split('"').next());
-                all.map(|target| format!("/{}", target.replace("&amp;", "&"))).collect::<Vec<_>>()
-            };
-            next.extend([targets(r#"href="/"#), targets(r#"src="/"#)].concat());
-            self.forms.extend(targets(r#"action="/"#));
+        let pages = self.mobile.crawl(&["/", "/no-such-page"])?;
+        for (path, reply) in &pages {
+            Self::keep(self.collection, path, reply)?;
+            let forms = reply.body.split(r#"action=""#).skip(1).filter_map(|rest| rest.split(['"', '?']).next());
+            self.forms.extend(forms.map(str::to_owned));
         }
-        Ok(seen)
+        Ok(pages.into_keys().collect())
     }
 
     /// Submits every form, acting on the pending machine `id`. Saves responses that intentionally
@@ -88,8 +80,11 @@ impl Dashboard<'_> {
             let reply = self.mobile.submit("/action", &[("operation", action), ("node", of)])?;
             Self::keep(self.collection, &format!("/action-{action}"), &reply)?;
         }
+        for path in ["/patch?cluster=prod", "/upgrade?cluster=prod&to=v1.36.3"] {
+            Self::keep(self.collection, &format!("{path}-sent"), &self.mobile.submit(path, &[("reviewed", "x")])?)?;
+        }
         Self::keep(self.collection, "/signed-out", &self.mobile.post("/sign-out", &[])?)?;
-        let pressed = ["/approve", "/action", "/join-line", "/sign-out", "/token"].map(str::to_owned);
+        let pressed = ["/approve", "/action", "/join-line", "/patch", "/sign-out", "/token"].map(str::to_owned);
         ensure!(self.forms == BTreeSet::from(pressed), "a form that was not sent: {:?}", self.forms);
         let created = token.body.split_once(r#"secret"><code>"#).and_then(|(_, line)| line.split_whitespace().nth(1));
         created.map(str::to_owned).context(token.body.clone())
@@ -111,7 +106,7 @@ fn exercise_dashboard(server: &Server, ca: &WebCa, collection: &Path, shown_once
     let cookie = entered.header("set-cookie").and_then(|cookie| cookie.split(['=', ';']).nth(1));
     let cookie = cookie.with_context(|| format!("{entered:?}"))?.to_owned();
     eventually("all machines on a page", MEDIUM_TIMEOUT, || {
-        let page = mobile.get("/").map_err(|error| format!("{error:#}"))?.body;
+        let page = mobile.get("/machines").map_err(|error| format!("{error:#}"))?.body;
         if page.contains("4 of 4 machines") { Ok(()) } else { Err(page) }
     })?;
     let mut dashboard = Dashboard { mobile, collection, forms: BTreeSet::new() };

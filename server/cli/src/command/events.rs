@@ -65,14 +65,8 @@ pub(super) async fn logs(
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let node = session.node(&args.node, cluster).await?;
-    let lines = if let Some(unit) = args.unit.clone() {
-        let since = args.since.map(|since| since.time(console.now()));
-        let request = ReadUnitLogRequest { node: node.id.clone(), unit, since, follow: args.follow };
-        session.call(async |client| client.nodes().read_unit_log(request.clone()).await).await?
-    } else {
-        let request = FollowLogsRequest { node: node.id.clone(), no_follow: !args.follow };
-        session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?
-    };
+    let (unit, since) = (args.unit.clone().unwrap_or_default(), args.since.map(|since| since.time(console.now())));
+    let lines = open_log(ReadUnitLogRequest { node: node.id, unit, since, follow: args.follow }, session).await?;
     // Do not reopen a broken stream, because it would repeat lines that were already printed.
     let mut is_empty = true;
     let mut each = |line: LogLine| {
@@ -91,6 +85,18 @@ pub(super) async fn logs(
         console.next("on the machine: journalctl -u muster-agent");
     }
     Ok(Exit::Done)
+}
+
+/// Opens the log of a unit on a machine, or the output of its jobs if `request` names no unit.
+pub(crate) async fn open_log(
+    request: ReadUnitLogRequest,
+    session: &Session,
+) -> Result<tonic::Streaming<LogLine>, Failure> {
+    if !request.unit.is_empty() {
+        return session.call(async |client| client.nodes().read_unit_log(request.clone()).await).await;
+    }
+    let request = FollowLogsRequest { node: request.node, no_follow: !request.follow };
+    session.call(async |client| client.nodes().follow_logs(request.clone()).await).await
 }
 
 fn show_line(line: &LogLine, console: &mut Console) -> Result<(), Failure> {

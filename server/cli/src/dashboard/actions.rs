@@ -1,12 +1,16 @@
 //! The actions that a user can start from the dashboard, and their admin API calls.
 
 use std::rc::Rc;
+use std::time::Duration;
 
+use futures_util::future::{BoxFuture, LocalBoxFuture};
 use muster_proto::admin::v1::{
-    ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, FollowLogsRequest, MaintainNodesRequest,
-    MaintenanceRequest, NodeRequest, RevokeTokenRequest, maintain_nodes_request::Action as Maintain,
+    ApproveNodeRequest, CreateJoinCommandRequest, CreateTokenRequest, MaintainNodesRequest, MaintenanceRequest,
+    NodeRequest, OperationRequest, RevokeTokenRequest, TakeEtcdSnapshotRequest,
+    maintain_nodes_request::Action as Maintain,
 };
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::timeout;
 
 use super::Fleet;
 use super::auth::Role;
@@ -19,8 +23,10 @@ use crate::node::is_being_removed;
 
 /// Capacity of the action queue. Users start one action at a time.
 const QUEUE_CAPACITY: usize = 16;
-/// Number of trailing log lines shown for a machine.
-const LOG_LINES_MAX: usize = 200;
+/// Timeout for reading what a page shows and the cache does not hold.
+const READ_TIMEOUT: Duration = Duration::from_secs(45);
+/// How long the browser waits for a snapshot, which can take minutes.
+const SNAPSHOT_WAIT: Duration = Duration::from_secs(10);
 
 /// An action requested from the dashboard.
 pub(super) enum Action {
@@ -38,8 +44,10 @@ pub(super) enum Action {
     /// Creates an enrolment token and a command line for enrolling a machine with it.
     CreateToken(CreateTokenRequest),
     CreateJoinCommand(CreateJoinCommandRequest),
-    /// Fetches the last log lines of the machine with this ID.
-    ReadLog(String),
+    /// Takes an etcd snapshot of the cluster with this ID.
+    Snapshot(String),
+    RetryOperation(OperationRequest),
+    CancelOperation(OperationRequest),
 }
 
 impl Action {
@@ -50,8 +58,8 @@ impl Action {
         Self::Decide(operation, ids.map(request).collect())
     }
 
-    /// Parses a maintenance operation submitted by a form. `id` is a machine ID or a cluster ID,
-    /// depending on the operation.
+    /// Parses a maintenance operation submitted by a form. `id` is the ID of the machine, cluster or
+    /// operation that it applies to.
     pub(crate) fn maintenance(operation: &str, id: String) -> Option<Self> {
         let request_id = request_id();
         match (Maintain::from_str_name(operation), operation) {
@@ -59,6 +67,9 @@ impl Action {
                 let (nodes, action) = (vec![id], action.into());
                 Some(Self::Maintain(MaintainNodesRequest { request_id, nodes, action, drain: None, now: false }))
             }
+            (_, "Snapshot") => Some(Self::Snapshot(id)),
+            (_, "Retry") => Some(Self::RetryOperation(OperationRequest { request_id, operation: id })),
+            (_, "Cancel") => Some(Self::CancelOperation(OperationRequest { request_id, operation: id })),
             (_, "Pause") => Some(Self::Pause(MaintenanceRequest { request_id, cluster: id })),
             (_, "Resume") => Some(Self::Resume(MaintenanceRequest { request_id, cluster: id })),
             _ => None,
@@ -104,7 +115,7 @@ impl Undo {
 /// The result of an action.
 #[derive(Clone, Default)]
 pub(super) struct ActionOutcome {
-    /// Result messages, or the lines of a log.
+    /// Result messages.
     pub(super) words: Vec<String>,
     /// One error message for each machine that the action failed for.
     pub(super) refused: Vec<String>,
@@ -113,11 +124,10 @@ pub(super) struct ActionOutcome {
     pub(super) undo: Option<Undo>,
 }
 
-/// A queued action and the channel for its result.
-pub struct ActionRequest {
-    action: Action,
-    reply: oneshot::Sender<Result<ActionOutcome, Failure>>,
-}
+/// Queued API calls. They run on the thread that owns the sessions, and send their result back.
+pub struct ActionRequest(Box<Calls>);
+
+type Calls = dyn FnOnce(Result<Session, Failure>) -> LocalBoxFuture<'static, ()> + Send;
 
 /// A handle for running actions with one user's permissions. Cheap to clone.
 #[derive(Clone)]
@@ -129,10 +139,52 @@ pub struct Actions {
 impl Actions {
     /// Runs an action and waits for its result.
     pub(super) async fn submit(&self, action: Action) -> Result<ActionOutcome, Failure> {
-        let shutting_down = || Failure::new(Exit::Failed, "the dashboard is shutting down");
+        let is_snapshot = matches!(action, Action::Snapshot(_));
+        let done = self.call(async move |session| perform(session, action).await);
+        if !is_snapshot {
+            return done.await;
+        }
+        let running = "The snapshot was requested, but is not stored yet. Its result appears under etcd snapshots.";
+        timeout(SNAPSHOT_WAIT, done).await.unwrap_or_else(|_| Ok(ActionOutcome::new(running.to_owned())))
+    }
+
+    /// Runs `work` with a session of this user. It continues if the browser stops waiting.
+    pub(super) fn call<T: Send + 'static>(
+        &self,
+        work: impl AsyncFnOnce(&Session) -> Result<T, Failure> + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, Failure>> {
         let (reply, answer) = oneshot::channel();
-        self.queue.send(ActionRequest { action, reply }).await.map_err(|_| shutting_down())?;
-        answer.await.map_err(|_| shutting_down())?
+        let request = ActionRequest(Box::new(move |session| {
+            Box::pin(async move {
+                let done = match session {
+                    Ok(session) => work(&session).await,
+                    Err(failure) => Err(failure),
+                };
+                // The user may have closed the page.
+                let _ = reply.send(done.map_err(to_single_line));
+            })
+        }));
+        Box::pin(async move {
+            let shutting_down = || Failure::new(Exit::Failed, "the dashboard is shutting down");
+            self.queue.send(request).await.map_err(|_| shutting_down())?;
+            answer.await.map_err(|_| shutting_down())?
+        })
+    }
+
+    /// Runs `work` like [`Self::call`], but stops it after [`READ_TIMEOUT`] or when the browser stops waiting.
+    pub(super) fn read<T: Send + 'static>(
+        &self,
+        work: impl AsyncFnOnce(&Session) -> Result<T, Failure> + Send + 'static,
+    ) -> BoxFuture<'_, Result<T, Failure>> {
+        let timed_out = || Failure::new(Exit::TimedOut, "The request timed out. Reload this page.");
+        let abandoned = tokio_util::sync::CancellationToken::new();
+        let guard = abandoned.clone().drop_guard();
+        let done =
+            self.call(async move |session| abandoned.run_until_cancelled(work(session)).await.ok_or_else(timed_out)?);
+        Box::pin(async move {
+            let _guard = guard;
+            timeout(READ_TIMEOUT, done).await.map_err(|_| timed_out())?
+        })
     }
 }
 
@@ -146,16 +198,8 @@ pub fn queue() -> (Actions, mpsc::Receiver<ActionRequest>) {
 /// Runs the actions received on `action_rx` until the channel is closed. The API calls use sessions
 /// from `fleet`.
 pub async fn run(fleet: Rc<Fleet>, mut action_rx: mpsc::Receiver<ActionRequest>) {
-    while let Some(ActionRequest { action, reply }) = action_rx.recv().await {
-        let fleet = Rc::clone(&fleet);
-        tokio::task::spawn_local(async move {
-            let done = match fleet.open() {
-                Ok(session) => perform(&session, action).await,
-                Err(failure) => Err(failure),
-            };
-            // The user may have closed the page.
-            let _ = reply.send(done.map_err(to_single_line));
-        });
+    while let Some(ActionRequest(calls)) = action_rx.recv().await {
+        tokio::task::spawn_local(calls(fleet.open()));
     }
 }
 
@@ -165,7 +209,7 @@ pub(super) fn to_single_line(failure: Failure) -> Failure {
 }
 
 impl ActionOutcome {
-    fn new(words: String) -> Self {
+    pub(super) fn new(words: String) -> Self {
         Self { words: vec![words], ..Self::default() }
     }
 
@@ -210,7 +254,20 @@ async fn perform(session: &Session, action: Action) -> Result<ActionOutcome, Fai
                 ..ActionOutcome::new("Run this on the machine, as root.".to_owned())
             })
         }
-        Action::ReadLog(node) => read_log(session, node).await,
+        Action::Snapshot(cluster) => {
+            let request = TakeEtcdSnapshotRequest { cluster, ..TakeEtcdSnapshotRequest::default() };
+            let taken = crate::etcd_backup::take_quietly(request, session).await?;
+            let caveat = if taken.suspect { " It is suspect: it holds other or older data than before." } else { "" };
+            Ok(ActionOutcome::new(format!("Snapshot {} was stored.{caveat}", taken.number)))
+        }
+        Action::RetryOperation(request) => {
+            session.call(async |client| client.operations().retry_operation(request.clone()).await).await?;
+            Ok(ActionOutcome::new(format!("The failed steps of {} run again.", request.operation)))
+        }
+        Action::CancelOperation(request) => {
+            session.call(async |client| client.operations().cancel_operation(request.clone()).await).await?;
+            Ok(ActionOutcome::new(format!("{} was cancelled. Running jobs finish.", request.operation)))
+        }
     }
 }
 
@@ -279,14 +336,4 @@ async fn token_line(session: &Session, request: CreateTokenRequest) -> Result<Ac
     let words = format!("Token {} was created. Run this on the machine, as root:", token.id());
     let words = approval_note(&cluster, &stored).into_iter().chain([words]).collect();
     Ok(ActionOutcome { words, secret: Some(endpoint.line(&token).to_string()), ..ActionOutcome::default() })
-}
-
-async fn read_log(session: &Session, node: String) -> Result<ActionOutcome, Failure> {
-    let request = FollowLogsRequest { node, no_follow: true };
-    let mut stream = session.call(async |client| client.nodes().follow_logs(request.clone()).await).await?;
-    let mut lines = Vec::new();
-    while let Some(line) = stream.message().await.map_err(|status| Failure::from_status(&status))? {
-        lines.push(format!("{}  {}", line.step, line.text));
-    }
-    Ok(ActionOutcome { words: lines.split_off(lines.len().saturating_sub(LOG_LINES_MAX)), ..ActionOutcome::default() })
 }

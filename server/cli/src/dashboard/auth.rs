@@ -103,7 +103,8 @@ impl Site {
         HeaderValue::from_str(&format!("{}={value}{}{max_age}", self.cookie, self.attributes)).ok()
     }
 
-    pub(super) fn cookie_of<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
+    /// Returns the value of a request's session cookie.
+    pub fn cookie_of<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
         let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
         let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
         pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)

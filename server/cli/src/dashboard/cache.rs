@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::rc::Rc;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use jiff::{SignedDuration, Timestamp};
 use muster_proto::admin::v1::{
-    Cluster, ClusterLock, Event, GetStatusRequest, Kind, ListEventsRequest, Node, Status, Token, UserRole,
+    Cluster, ClusterLock, Event, GetStatusRequest, Kind, ListEventsRequest, Node, Operation, Status, Token, UserRole,
     WatchRequest, put::Item, token::State as TokenState,
 };
 use muster_proto::enrolment::v1::Phase;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
 use super::Fleet;
@@ -44,6 +44,8 @@ const EVENTS_SINCE: Duration = Duration::from_secs(24 * 3600);
 const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long to wait, after a machine is approved, for the cache to reflect the approval.
 const APPROVAL_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a page waits for the list of operations before it shows the previous one.
+const OPERATIONS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A cache of the fleet's resources, shared by all dashboard pages. Notifies subscribers of
 /// changes. Cheap to clone.
@@ -51,6 +53,8 @@ const APPROVAL_SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct FleetCache {
     records: Arc<RwLock<Records>>,
     changed: watch::Sender<u64>,
+    /// Signalled when a page needs a newer list of operations.
+    operations_wanted: Arc<Notify>,
     /// The sets of machine tiles recently sent to open pages, kept so that a refresh sends only new
     /// tiles.
     pub(super) sent: SentTileSets,
@@ -66,6 +70,10 @@ pub(super) struct Records {
     /// The most recent events, oldest first.
     pub(super) events: VecDeque<Event>,
     pub(super) status: Status,
+    /// The operations, oldest first. See [`FleetCache::sync_operations`].
+    pub(super) operations: Vec<Operation>,
+    /// When the last attempt to list the operations began, and its result.
+    pub(super) operations_listed: Option<(Instant, Result<(), Failure>)>,
     /// The simulation's status. Set only for `muster demo`.
     pub(super) demo: Option<super::demo::Demo>,
     /// The time when data was last received, and the last error. Set only while no server responds.
@@ -118,6 +126,19 @@ impl FleetCache {
         self.wait_until(APPROVAL_SYNC_TIMEOUT, is_reflected).await;
     }
 
+    /// Updates the operations unless they were listed within `age_max`. The watch does not cover them,
+    /// so they are listed only while a page shows them, and once for all such pages.
+    pub(super) async fn sync_operations(&self, age_max: Duration) {
+        let asked = Instant::now();
+        let is_fresh = |records: &Records| {
+            records.silent.is_some() || records.operations_listed.as_ref().is_some_and(|(at, _)| *at + age_max >= asked)
+        };
+        if !is_fresh(&self.read_records()) {
+            self.operations_wanted.notify_one();
+            self.wait_until(OPERATIONS_TIMEOUT, is_fresh).await;
+        }
+    }
+
     async fn wait_until(&self, limit: Duration, condition: impl Fn(&Records) -> bool) {
         let mut changed = self.watch();
         let wait = async { while !condition(&self.read_records()) && changed.changed().await.is_ok() {} };
@@ -160,7 +181,27 @@ pub async fn follow(fleet: Rc<Fleet>, fleet_cache: FleetCache) {
             sleep(RETRY_DELAY).await;
         }
     };
-    tokio::join!(records, events, detect_unreachable(&fleet_cache));
+    tokio::join!(records, events, Box::pin(follow_operations(&fleet, &fleet_cache)), detect_unreachable(&fleet_cache));
+}
+
+/// Lists the operations whenever a page asks for them. Runs forever.
+async fn follow_operations(fleet: &Fleet, fleet_cache: &FleetCache) {
+    let mut kept = None;
+    loop {
+        fleet_cache.operations_wanted.notified().await;
+        let began = Instant::now();
+        let list = async {
+            let session = kept.take().map_or_else(|| fleet.open(), Ok)?;
+            let all = crate::operation::list("", &session).await?;
+            kept = Some(session);
+            Ok(all)
+        };
+        let listed = list.await.map_err(to_single_line);
+        fleet_cache.change(|records| {
+            let result = listed.map(|all| records.operations = all);
+            records.operations_listed = Some((began, result));
+        });
+    }
 }
 
 /// Marks the servers as unreachable whenever none of them has responded for `SILENT_AFTER`. Runs
@@ -224,6 +265,16 @@ async fn follow_events(fleet: &Fleet, fleet_cache: &FleetCache) -> Result<(), Fa
 }
 
 impl Records {
+    /// Returns the cluster with this name.
+    pub(super) fn cluster(&self, name: &str) -> Option<&Cluster> {
+        self.clusters.values().find(|cluster| crate::show::cluster_name(cluster) == name)
+    }
+
+    /// Checks whether the user is limited to some clusters.
+    pub(super) fn is_limited(&self) -> bool {
+        !self.status.user_clusters.is_empty()
+    }
+
     /// Returns the machine whose ID equals `start`, or the only one whose ID has that prefix.
     pub(super) fn machine(&self, start: &str) -> Option<&Node> {
         let from = (Bound::Included(start), Bound::Unbounded);

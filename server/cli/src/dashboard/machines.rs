@@ -1,21 +1,15 @@
-//! Helpers that count, group, filter and describe machines for the dashboard.
-
-use std::collections::{BTreeMap, BTreeSet};
+//! Helpers that count and describe machines for the dashboard.
 
 use muster_cluster::Role;
 use muster_proto::admin::v1::{Cluster, ClusterLock, Node, Token, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
-use serde::{Deserialize, Serialize};
 
 use super::cache::{Records, now};
 use super::eta::time_left;
-use super::racks::Racks;
+
 use crate::console::{age_since, plain, span};
 use crate::show;
 use crate::verdict::{MachineState, Severity, Verdict, disconnected_reason};
-
-/// Minimum number of machines in the same pool and state that are collapsed into one row.
-const COLLAPSE_MIN: usize = 8;
 
 /// Formats the time since `unix_s` as a kubectl-style age.
 pub(super) fn age(unix_s: i64) -> String {
@@ -229,119 +223,4 @@ pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &C
     }
     words.extend((disconnected > 0).then(|| format!("{disconnected} disconnected")));
     if words.is_empty() { "Nothing is in progress.".to_owned() } else { words.join("; ") }
-}
-
-/// Returns a predicate that matches machines that need a user's attention.
-fn needs_attention(verdict: &Verdict) -> impl Fn(&Node) -> bool {
-    let named: BTreeSet<&String> = verdict.needs().flat_map(|problem| &problem.nodes).collect();
-    move |node| verdict.state(node) == MachineState::NeedsAttention || named.contains(&node.id)
-}
-
-fn sorted(mut asking: Vec<&Node>) -> Vec<&Node> {
-    asking.sort_by_key(|node| (StatusCategory::of_node(node), since(node)));
-    asking
-}
-
-/// A search filter. An empty field matches everything.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(default)]
-pub(super) struct Search {
-    /// Words that must all occur in a machine's name, serial numbers, addresses or pool.
-    #[serde(rename = "q")]
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) text: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub(super) phase: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub(crate) cluster: String,
-    /// If set, only machines in this rack match, and each gets its own table row.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) rack: Option<String>,
-    /// If set, only machines in this pool match, and each gets its own table row.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) pool: Option<String>,
-    /// If set, only machines whose [`status_reason`] equals this text match.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) waits_for: Option<String>,
-}
-
-impl Search {
-    /// Creates a filter that matches the machines collapsed into the same table row as `node`:
-    /// those with the same cluster, pool, phase and status reason.
-    pub(super) fn for_row_of(node: &Node) -> Self {
-        let Node { cluster, pool, .. } = node;
-        Self {
-            text: String::new(),
-            phase: node.phase().as_str_name().to_owned(),
-            cluster: cluster.clone(),
-            rack: None,
-            pool: Some(pool.clone()),
-            waits_for: Some(status_reason(node)),
-        }
-    }
-
-    /// Returns the machines that match this filter.
-    fn found<'a>(&self, records: &'a Records) -> impl Iterator<Item = &'a Node> {
-        let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
-        let racks = self.rack.as_ref().map(|_| Racks::of(records));
-        records.nodes.values().filter(move |node| {
-            (self.phase.is_empty() || node.phase().as_str_name() == self.phase)
-                && (self.cluster.is_empty() || node.cluster == self.cluster)
-                && racks.as_ref().is_none_or(|racks| racks.rack(node) == self.rack.as_deref())
-                && self.pool.as_ref().is_none_or(|pool| node.pool == *pool)
-                && self.waits_for.as_ref().is_none_or(|words| status_reason(node) == *words)
-                && words.iter().all(|word| matches_word(node, word))
-        })
-    }
-}
-
-/// Checks whether the lower-case `word` occurs in a machine's name, ID, pool or facts.
-fn matches_word(node: &Node, word: &str) -> bool {
-    let has = |text: &str| text.to_lowercase().contains(word);
-    has(&node.name)
-        || node.id.to_lowercase().starts_with(word)
-        || has(&node.pool)
-        || node.facts.as_ref().is_some_and(|facts| {
-            let own = [&facts.hostname, &facts.serial, &facts.uuid, &facts.asset, &facts.product];
-            own.into_iter().chain(&facts.macs).chain(&facts.addresses).any(|text| has(text))
-        })
-}
-
-/// A table row: one machine, or several machines of a pool that are in the same state.
-pub(super) type Row<'a> = Vec<&'a Node>;
-
-/// Returns the table rows that match `search`, each with its section title. The order is: machines
-/// that need attention (one per row, longest wait first), joining machines, ready machines.
-/// Machines in the same state share a row, unless `search` filters by text, pool or rack.
-pub(super) fn table<'a>(records: &'a Records, verdict: &Verdict, search: &Search) -> Vec<(&'static str, Row<'a>)> {
-    let needs_attention = needs_attention(verdict);
-    let (asking, others): (Vec<_>, Vec<_>) = search.found(records).partition(|node| needs_attention(node));
-    let apart = !search.text.is_empty() || search.pool.is_some() || search.rack.is_some();
-    let mut equal: BTreeMap<(&str, &str, Phase, String), Vec<&Node>> = BTreeMap::new();
-    let mut rows: Vec<Row<'_>> = Vec::new();
-    for node in others {
-        if apart {
-            rows.push(vec![node]);
-        } else {
-            equal.entry((&node.cluster, &node.pool, node.phase(), status_reason(node))).or_default().push(node);
-        }
-    }
-    for nodes in equal.into_values() {
-        if nodes.len() >= COLLAPSE_MIN {
-            rows.push(nodes)
-        } else {
-            rows.extend(nodes.into_iter().map(|node| vec![node]))
-        }
-    }
-    rows.sort_by_cached_key(|row| {
-        row.first().map(|node| (StatusCategory::of_node(node), node.name.clone(), node.id.clone()))
-    });
-    let part = |row: &Row<'_>| match row.first().map(|node| verdict.state(node)) {
-        Some(MachineState::Ready) => "Ready",
-        Some(MachineState::Disconnection) => "Disconnected",
-        Some(MachineState::Denied) => "Denied",
-        _ => "Joining",
-    };
-    let asking = sorted(asking).into_iter().map(|node| ("Needs action", vec![node]));
-    asking.chain(rows.into_iter().map(|row| (part(&row), row))).collect()
 }

@@ -6,13 +6,20 @@
 
 mod access;
 mod approve;
+mod audit;
 mod cluster;
 mod compression;
 mod demo;
-mod fleet;
 mod forms;
+mod layout;
+mod logs;
 mod machine;
+mod machines;
+mod operations;
+mod overview;
 mod parts;
+mod plans;
+mod problems;
 mod tiles;
 mod time;
 
@@ -27,6 +34,7 @@ use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
 use axum::{Form, Router};
+use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, Stream, StreamExt as _};
 use http::request::Parts;
 use http::{Extensions, HeaderMap, HeaderValue, StatusCode, header};
@@ -34,13 +42,13 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::time::timeout;
 
-use super::actions::{Action, ActionOutcome};
 use super::auth::{self, Authenticator, Role, SignInError, User, Viewer};
 use super::cache::{FleetCache, Records};
 use super::notices::Notice;
-use crate::exit::{Exit, Failure};
+use crate::client::Session;
+use crate::exit::Failure;
 use crate::verdict::Verdict;
-use parts::page;
+
 pub(super) use tiles::SentTileSets;
 
 /// Minimum interval between change notifications to a page.
@@ -50,10 +58,6 @@ const NOTIFY_INTERVAL_MIN: Duration = Duration::from_millis(500);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1500);
 /// Maximum size of the sign-in form in bytes. The form is unauthenticated and holds only a code.
 pub const SIGN_IN_BYTES_MAX: usize = 1024;
-
-/// How long to wait for a machine's log when rendering its page. The rest of the page is rendered
-/// from the cache.
-const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A page request from a signed-in user.
 struct PageRequest {
@@ -101,6 +105,15 @@ struct View<'a> {
 }
 
 impl PageRequest {
+    /// Reads what the cache does not hold. Returns `None` for a refresh, because an open page keeps
+    /// that part: reading it is expensive, or adds an audit record.
+    fn read_once<T: Send + 'static>(
+        &self,
+        work: impl AsyncFnOnce(&Session) -> Result<T, Failure> + Send + 'static,
+    ) -> OptionFuture<BoxFuture<'_, Result<T, Failure>>> {
+        (!self.is_refresh).then(|| self.viewer.actions.read(work)).into()
+    }
+
     fn view(&self) -> View<'_> {
         let Viewer { fleet_cache, user, .. } = &self.viewer;
         let records = fleet_cache.read_records();
@@ -132,12 +145,21 @@ impl Deref for View<'_> {
 /// Builds the router for the dashboard pages, with access controlled by `authenticator`.
 pub fn router<G: Authenticator>(authenticator: G) -> Router {
     Router::new()
-        .route("/", get(async |it: PageRequest, Query(params)| fleet::page(&it.view(), &params)))
+        .route("/", get(async |it: PageRequest| overview::page(&it.view())))
+        .route("/clusters", get(async |it: PageRequest| overview::clusters_page(&it.view())))
         .route(
             "/cluster/{name}",
             get(async |it: PageRequest, Path(name): Path<String>| cluster::page(&it.view(), &name)),
         )
-        .route("/machine/{id}", get(show_machine))
+        .route("/cluster/{name}/kubeconfig", get(cluster::kubeconfig))
+        .route("/upgrade", get(plans::show_upgrade).post(plans::start_upgrade))
+        .route("/patch", get(plans::show_patch).post(plans::start_patch))
+        .route("/machines", get(async |it: PageRequest, Query(params)| machines::page(&it.view(), &params)))
+        .route("/machine/{id}", get(machine::show))
+        .route("/logs/{id}", get(logs::show))
+        .route("/operations", get(operations::list))
+        .route("/operation/{id}", get(operations::show))
+        .route("/audit", get(audit::show))
         .route("/time", get(async |it: PageRequest, Query(params)| time::page(&it.view(), &params)))
         .route("/time.svg", get(picture))
         .route("/access", get(async |it: PageRequest| access::page(&it.view())))
@@ -153,8 +175,8 @@ pub fn router<G: Authenticator>(authenticator: G) -> Router {
         .route("/sign-out", post(handle_sign_out::<G>))
         .route("/page.js", get(async || asset("text/javascript", include_str!("assets/page.js"))))
         .route("/page.css", get(async || asset("text/css", include_str!("assets/page.css"))))
-        .route("/favicon.ico", get(async || StatusCode::NO_CONTENT))
-        .fallback(async || (StatusCode::NOT_FOUND, "there is no such page\n"))
+        .route("/favicon.ico", get(async || asset("image/svg+xml", layout::LOGO)))
+        .fallback(async |it: PageRequest| layout::not_found(&it.view(), layout::Section::Overview, "page"))
         .layer(from_fn(compression::compress_or_not_modified))
         .layer(from_fn_with_state(authenticator.clone(), auth::check::<G>))
         .with_state(authenticator)
@@ -225,31 +247,6 @@ async fn handle_sign_out<G: Authenticator>(State(authenticator): State<G>, heade
 fn with_cookie<G: Authenticator>(authenticator: &G, value: &str, next: &str) -> Response {
     let cookie = authenticator.site().set(value).map(|cookie| [(header::SET_COOKIE, cookie)]);
     (cookie, Redirect::to(next)).into_response()
-}
-
-async fn show_machine(it: PageRequest, Path(id): Path<String>) -> Response {
-    // A tile's link may contain only an ID prefix.
-    let id = it.view().machine(&id).filter(|_| id.len() >= tiles::SHORT_ID).map(|node| node.id.clone()).unwrap_or(id);
-    // An open page keeps its log when it refreshes.
-    let log = if it.is_refresh {
-        Ok(ActionOutcome::default())
-    } else {
-        let silent = || Failure::new(Exit::TimedOut, "The log request timed out. Reload this page.");
-        timeout(LOG_TIMEOUT, it.viewer.actions.submit(Action::ReadLog(id.clone())))
-            .await
-            .unwrap_or_else(|_| Err(silent()))
-    };
-    let view = it.view();
-    match view.nodes.get(&id) {
-        Some(node) => machine::page(&view, node, &log).into_response(),
-        None => {
-            let not_found = html! {
-                section #machine data-live { p { "There is no such machine, or it was removed. " a href="/" { "All machines" } } }
-                div #decisions data-live {}
-            };
-            (StatusCode::NOT_FOUND, page("Machine", &view, &not_found)).into_response()
-        }
-    }
 }
 
 async fn picture(it: PageRequest, Query(params): Query<time::TimelineQuery>) -> Response {

@@ -9,7 +9,8 @@ use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
 
 use super::cache::Records;
-use super::machines::{Search, display_name};
+use super::machines::display_name;
+use super::table::Search;
 use crate::console::plain;
 use crate::show;
 use crate::verdict::{MachineState, Verdict};
@@ -134,11 +135,16 @@ fn label<'a>(labels: &'a BTreeMap<String, String>, name: &str) -> Option<&'a str
 /// length.
 pub(super) fn natural_sort_key(text: &str) -> String {
     let mut key = String::with_capacity(text.len() + 4);
-    for run in text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()) {
-        if run.first().is_some_and(u8::is_ascii_digit) {
-            key.push(char::from(u8::try_from(run.len()).unwrap_or(u8::MAX)));
+    let mut rest = text;
+    while let Some(first) = rest.as_bytes().first() {
+        let is_number = first.is_ascii_digit();
+        let length = rest.as_bytes().iter().position(|byte| byte.is_ascii_digit() != is_number).unwrap_or(rest.len());
+        if is_number {
+            key.push(char::from(u8::try_from(length).unwrap_or(u8::MAX)));
         }
-        key.push_str(&String::from_utf8_lossy(run));
+        let (run, after) = rest.split_at(length);
+        key.push_str(run);
+        rest = after;
     }
     key
 }

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod forms;
+mod machines;
 mod maintenance;
 mod rendering;
 
@@ -46,14 +47,14 @@ struct Pages {
     link: String,
     cookie: String,
     /// Keeps the action queue open. Queued actions are never executed.
-    _actions: Receiver<ActionRequest>,
+    actions: Receiver<ActionRequest>,
 }
 
 fn mk_pages() -> Pages {
     let (fleet_cache, (actions, action_rx)) = (FleetCache::default(), queue());
     let sign_in = SignIn::new(8000, fleet_cache.clone(), actions).unwrap();
     let link = sign_in.link().to_owned();
-    Pages { router: router(sign_in), fleet_cache, link, cookie: String::new(), _actions: action_rx }
+    Pages { router: router(sign_in), fleet_cache, link, cookie: String::new(), actions: action_rx }
 }
 
 /// An authenticator that treats every session cookie as the same signed-in user.
@@ -95,7 +96,7 @@ fn mk_seen_by(role: Role) -> (Pages, CancellationToken) {
         fleet_cache,
         link: String::new(),
         cookie: "c=1".into(),
-        _actions: action_rx,
+        actions: action_rx,
     };
     (pages, over)
 }
@@ -192,7 +193,7 @@ fn send_verdict(fleet_cache: &FleetCache) {
 async fn sign_in_link_cannot_be_used_twice() {
     let pages = mk_open().await;
     let (status, headers, text) = pages.get("/").await;
-    assert!(status == 200 && text.contains(">Fleet</h1>"), "{text}");
+    assert!(status == 200 && text.contains(">Overview</h1>"), "{text}");
     assert!(headers[header::CONTENT_SECURITY_POLICY].to_str().unwrap().starts_with("default-src 'none'"));
     assert_eq!(headers[header::CACHE_CONTROL], "no-store");
 
@@ -222,7 +223,16 @@ async fn machine_reported_text_is_escaped_on_every_page() {
     let facts = node.facts.as_mut().unwrap();
     (facts.hostname, facts.serial, facts.macs) = (MARKUP.into(), MARKUP.into(), vec![MARKUP.into()]);
     add(&pages.fleet_cache, [node]);
-    for path in ["/", "/time", "/time.svg", "/approve", "/access", "/?q=%3Cimg%20src=x%3E"] {
+    for path in [
+        "/",
+        "/time",
+        "/time.svg",
+        "/approve",
+        "/access",
+        "/machines",
+        "/machine/000001",
+        "/machines?q=%3Cimg%20src=x%3E",
+    ] {
         let (status, _, text) = pages.get(path).await;
         assert_eq!(status, 200, "{path}");
         assert!(!text.contains("<img") && !text.contains("<script>") && !text.contains('\u{202e}'), "{path}: {text}");
@@ -235,7 +245,7 @@ async fn ten_thousand_machines_render_and_search_within_the_time_limit() {
     let pages = mk_open().await;
     add(&pages.fleet_cache, (0..10_000).map(|number| mk_node(number, if number == 7 { "Failed" } else { "Ready" })));
     let started_at = ThreadTime::now();
-    let (_, _, text) = pages.get("/").await;
+    let (_, _, text) = pages.get("/machines").await;
     assert!(
         started_at.elapsed() < RENDER_BUDGET && text.len() < 1_000_000,
         "{:?}, {} bytes",
@@ -243,11 +253,11 @@ async fn ten_thousand_machines_render_and_search_within_the_time_limit() {
         text.len()
     );
     assert!(
-        text.contains("9999 machines") && text.contains("w-000007"),
-        "equal ones are one row, the failed one is named"
+        text.contains("Rows 1 to 50 of 10000") && text.contains(r#"<tbody><tr id="m-000007""#),
+        "the failed one is first"
     );
     let started_at = ThreadTime::now();
-    let (_, _, text) = pages.get("/?q=s004711").await;
+    let (_, _, text) = pages.get("/machines?q=s004711").await;
     assert!(started_at.elapsed() < RENDER_BUDGET, "{:?}", started_at.elapsed());
     assert!(text.contains("1 of 10000 machines") && text.contains("w-004711"));
     let started_at = ThreadTime::now();
@@ -303,19 +313,6 @@ async fn approval_and_token_forms_are_rejected_if_no_pool_is_selected() {
 
 #[tokio::test]
 #[ignore = "e2e: slow"]
-async fn row_for_a_group_of_machines_links_to_a_list_of_only_those_machines() {
-    let pages = mk_open().await;
-    let of_pool = |pool: &'static str| move |number| Node { pool: pool.into(), ..mk_node(number, "Ready") };
-    add(&pages.fleet_cache, (0..10).map(of_pool("w")).chain((10..30).map(of_pool("w-large"))));
-    let (_, _, text) = pages.get("/").await;
-    let before = text.split_once(">10 machines<").expect(&text).0;
-    let link = before.rsplit_once(r#"href=""#).unwrap().1.trim_end_matches('"').replace("&amp;", "&");
-    let (_, _, text) = pages.get(&format!("/{link}")).await;
-    assert!(text.contains("10 of 30 machines") && text.contains("w-000009") && !text.contains("w-000010"), "{text}");
-}
-
-#[tokio::test]
-#[ignore = "e2e: slow"]
 async fn machines_needing_attention_are_listed_first() {
     let pages = mk_open().await;
     let since = |phase: &str, seconds| Node {
@@ -326,7 +323,7 @@ async fn machines_needing_attention_are_listed_first() {
     let stuck = Node { name: "old-1".into(), ..since("Joining", 5) };
     let moving = Node { name: "new-1".into(), ..since("Joining", now) };
     add(&pages.fleet_cache, [moving, mk_node(1, "Ready"), stuck, since("Failed", 3), since("PendingApproval", 4)]);
-    let (_, _, text) = pages.get("/").await;
+    let (_, _, text) = pages.get("/machines").await;
     let table = text.split_once("<tbody>").unwrap().1;
     let positions = ["w-000004", "w-000003", "old-1", "new-1", "w-000001"].map(|name| table.find(name).unwrap());
     assert!(positions.is_sorted(), "{positions:?}: {table}");
@@ -389,16 +386,17 @@ async fn signing_out_clears_the_session_cookie() {
 }
 
 #[tokio::test]
-#[ignore = "e2e: slow"]
-async fn machine_page_loads_when_log_request_times_out() {
-    let pages = mk_open().await;
+async fn refresh_does_not_repeat_reads_that_are_expensive_or_audited() {
+    let (mut pages, _) = mk_seen_by(Role::Admin);
     add(&pages.fleet_cache, [mk_node(1, "Ready")]);
-    let (status, _, text) = pages.get("/machine/000001").await;
-    assert!(status == 200 && text.contains("The log request timed out"), "{text}");
-    let refresh =
-        Request::get("/machine/000001").header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, "\"\"");
-    let (status, _, text) = pages.ask(refresh, String::new()).await;
-    assert!(status == 200 && !text.contains("request timed out"), "the log is not asked for again: {text}");
+    pages.actions.close();
+    for path in ["/logs/000001?unit=kubelet", "/audit", "/upgrade?cluster=prod&to=v1.36.3"] {
+        let (status, _, text) = pages.get(path).await;
+        assert!(status == 200 && text.contains("shutting down"), "{text}");
+        let refresh = Request::get(path).header(header::HOST, pages.host()).header(header::IF_NONE_MATCH, "\"\"");
+        let (status, _, text) = pages.ask(refresh, String::new()).await;
+        assert!(status == 200 && !text.contains("shutting down"), "{text}");
+    }
 }
 
 #[tokio::test]

@@ -111,6 +111,18 @@ impl TimelineChart {
         Some(picture)
     }
 
+    /// Builds the chart of the drains, updates and reboots of `nodes` that began within `period`.
+    pub(super) fn for_maintenance(
+        nodes: &[&Node],
+        period: &std::ops::RangeInclusive<u64>,
+        rows_max: usize,
+    ) -> Option<Self> {
+        let all = nodes.iter().map(|node| (*node, timeline::of_node(node)));
+        let all: Vec<_> = all.filter(|(_, bars)| bars.first().is_some_and(|bar| period.contains(&bar.from))).collect();
+        let count = all.len();
+        Self::new(sample_rows(all, rows_max), count, RowAlignment::Clock)
+    }
+
     /// Builds the chart for one machine.
     pub(super) fn for_node(node: &Node) -> Option<Self> {
         let since = timeline::of_node(node).first().map_or(0, |bar| bar.from);

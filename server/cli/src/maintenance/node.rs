@@ -37,9 +37,8 @@ pub(crate) async fn run(
     };
     let nodes = select_nodes(action, &which, session, cluster).await?;
     for node in nodes.iter().filter(|_| may_reboot(action) || action == Action::RestartKubelet) {
-        let findings = node.preflight.iter().flat_map(|report| &report.findings);
-        for finding in findings.filter(|it| it.check != muster_cluster::maintenance::drain::REBOOT_REQUIRED) {
-            console.warn(&plain(&format!("warning: {}", finding.plan_warning(&node.name))));
+        for warning in warnings(node) {
+            console.warn(&plain(&format!("warning: {warning}")));
         }
     }
     if may_reboot(action) || which.nodes.is_empty() {
@@ -53,6 +52,22 @@ pub(crate) async fn run(
         console.print_result("Node", node, &plain(&show::node_name(node)), &text)?;
     }
     operation::finish(&started.items, which.no_wait, session, console).await
+}
+
+/// Returns the findings that a user should know before `node` or its kubelet restarts.
+pub(crate) fn warnings(node: &Node) -> impl Iterator<Item = String> {
+    let findings = node.preflight.iter().flat_map(|report| &report.findings);
+    findings
+        .filter(|it| it.check != muster_cluster::maintenance::drain::REBOOT_REQUIRED)
+        .map(|it| it.plan_warning(&node.name))
+}
+
+/// Checks whether `action` includes `node` when it is requested for a whole pool.
+pub(crate) fn applies_to(action: Action, node: &Node) -> bool {
+    match action {
+        Action::Uncordon => step(node) != Step::Idle,
+        _ => matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady),
+    }
 }
 
 fn may_reboot(action: Action) -> bool {
@@ -71,11 +86,7 @@ async fn select_nodes(
         let (cluster, pool) = (session.chosen_cluster(cluster).await?.id, which.pool.clone().unwrap_or_default());
         let all = ListNodesRequest { cluster, pool, ..ListNodesRequest::default() };
         nodes = session.nodes(&all).await?;
-        let is_for = |node: &Node| match action {
-            Action::Uncordon => step(node) != Step::Idle,
-            _ => matches!(node.phase(), Phase::Ready | Phase::WaitingForNodeReady),
-        };
-        nodes.retain(|node| node::has_labels(node, which.selector.as_ref()) && is_for(node));
+        nodes.retain(|node| node::has_labels(node, which.selector.as_ref()) && applies_to(action, node));
     }
     nodes.sort_by(|one, other| (&one.name, &one.id).cmp(&(&other.name, &other.id)));
     if nodes.is_empty() {

@@ -12,6 +12,11 @@ use crate::show::{Fields, is_upgrade, running_rollout};
 /// Minimum number of control plane nodes that keep the API available while one of them is down.
 const HIGHLY_AVAILABLE_MIN: u32 = 3;
 
+/// Formats an estimated duration, rounded up to whole minutes if it is longer than one.
+pub(crate) fn about(seconds: u32) -> String {
+    span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }))
+}
+
 /// Formats a rollout plan for display before the confirmation prompt. Blockers are not included.
 pub(crate) fn rollout_plan(name: &str, plan: &RolloutPlan) -> String {
     let RolloutPlan { from, to, .. } = plan;
@@ -20,7 +25,6 @@ pub(crate) fn rollout_plan(name: &str, plan: &RolloutPlan) -> String {
 
 /// Formats a plan like [`rollout_plan`], with `goal` in its first line.
 pub(crate) fn plan_with_goal(name: &str, goal: &str, plan: &RolloutPlan) -> String {
-    let about = |seconds: u32| span(u64::from(if seconds > 60 { seconds.next_multiple_of(60) } else { seconds }));
     let RolloutPlan { control_planes, workers, .. } = plan;
     let head = if plan.unchanged {
         format!("{name}: no new rollout is needed")

@@ -34,7 +34,9 @@ pub(crate) async fn upgrade(
         cluster: cluster.id.clone(),
         options: Some(args.rollout.options()),
     };
-    let (plan, resource) = (plan(&request, session, console).await?, format!("cluster/{name}"));
+    let spinner = console.spinner("inspecting the cluster");
+    let (plan, resource) = (plan(&request, session).await?, format!("cluster/{name}"));
+    drop(spinner);
     if args.dry_run || !plan.blockers.is_empty() {
         console.print_result("RolloutPlan", &plan, &resource, &show::rollout_plan(&name, &plan))?;
         return check_blockers(&plan);
@@ -101,7 +103,12 @@ fn read_files(path: &Path, console: &mut Console) -> Result<Files, Failure> {
 ///
 /// `via` lists the intermediate versions. If it is empty, the latest patch release of each
 /// intermediate minor version is taken from `files` (the `--files` option).
-fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Result<Vec<UpgradeRelease>, Failure> {
+pub(crate) fn releases(
+    from: &str,
+    via: &[String],
+    to: &str,
+    files: Option<&Files>,
+) -> Result<Vec<UpgradeRelease>, Failure> {
     let minor = |version: &str| VersionNumbers::of(version).map(|numbers| numbers.minor);
     let mut versions: Vec<String> = via.iter().map(|version| with_v_prefix(version)).collect();
     if let (Some(files), Some(from), Some(to), true) = (files, minor(from), minor(to), via.is_empty()) {
@@ -121,8 +128,8 @@ fn releases(from: &str, via: &[String], to: &str, files: Option<&Files>) -> Resu
     versions.into_iter().chain([with_v_prefix(to)]).map(release).collect()
 }
 
-async fn plan(request: &UpgradeClusterRequest, session: &Session, console: &Console) -> Result<RolloutPlan, Failure> {
-    let _spinner = console.spinner("inspecting the cluster");
+/// Has a server inspect the cluster and plan the upgrade.
+pub(crate) async fn plan(request: &UpgradeClusterRequest, session: &Session) -> Result<RolloutPlan, Failure> {
     let responses = session.call_slow(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
     let plan = first_message(responses).await?;
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))

@@ -24,7 +24,8 @@ const STAGES: [Part; 9] = [
     Part::Work("publish", Phase::Ready),
 ];
 
-fn ms(at: &Timestamp) -> u64 {
+/// Converts a time to Unix milliseconds.
+pub(crate) fn ms(at: &Timestamp) -> u64 {
     u64::try_from(at.seconds).unwrap_or(0).saturating_mul(1000) + u64::try_from(at.nanos / 1_000_000).unwrap_or(0)
 }
 

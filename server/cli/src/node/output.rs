@@ -81,7 +81,7 @@ fn cells(node: &Node, now: Timestamp) -> [String; 22] {
 }
 
 /// Formats the numbers of a machine's pending updates, such as `12 (3 security)`.
-fn updates(report: &Preflight) -> Option<String> {
+pub(crate) fn updates(report: &Preflight) -> Option<String> {
     let count = |updates: OsUpdates| report.pending_updates.get(updates.word());
     let security = count(OsUpdates::Security).filter(|count| **count > 0).map(|count| format!(" ({count} security)"));
     Some(format!("{}{}", count(OsUpdates::All)?, security.unwrap_or_default()))

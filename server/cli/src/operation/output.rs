@@ -9,7 +9,8 @@ use crate::show::{Columns, Fields};
 
 const COLUMNS: Columns = Columns { all: "ID CLUSTER KIND NODES STATE AGE REQUESTER MESSAGE", narrow: 7 };
 
-fn state(operation: &Operation) -> &'static str {
+/// Returns `Running`, `Stopped` or the operation's outcome.
+pub(crate) fn state(operation: &Operation) -> &'static str {
     match (operation.done, operation.stopped.is_empty()) {
         (true, _) => operation.outcome().as_str_name(),
         (false, true) => "Running",
@@ -17,8 +18,19 @@ fn state(operation: &Operation) -> &'static str {
     }
 }
 
-fn requester(operation: &Operation) -> String {
+/// Returns who started the operation.
+pub(crate) fn requester(operation: &Operation) -> String {
     if operation.requester.is_empty() { "(Muster)".to_owned() } else { operation.requester.clone() }
+}
+
+/// Formats the nodes that an operation acts on: `all`, the only node's name, or `3/8` if 3 have succeeded.
+pub(crate) fn node_progress(it: &Operation) -> String {
+    let done = it.targets.iter().filter(|target| target.outcome() == Outcome::Succeeded).count();
+    match &it.targets[..] {
+        [] => "all".to_owned(),
+        [only] => only.node_name.clone(),
+        all => format!("{done}/{}", all.len()),
+    }
 }
 
 impl Item for Operation {
@@ -32,12 +44,7 @@ impl Item for Operation {
     fn table(items: &[Self], wide: bool, now: Timestamp) -> Table {
         let mut table = COLUMNS.table(wide);
         for it in items {
-            let done = it.targets.iter().filter(|target| target.outcome() == Outcome::Succeeded).count();
-            let nodes = match &it.targets[..] {
-                [] => "all".to_owned(),
-                [only] => only.node_name.clone(),
-                all => format!("{done}/{}", all.len()),
-            };
+            let nodes = node_progress(it);
             let message = [&it.message, &it.stopped, &it.stage].into_iter().find(|text| !text.is_empty());
             let (id, cluster, kind, age) =
                 (it.id.clone(), it.cluster.clone(), it.r#type.clone(), age(it.created.as_ref(), now));

@@ -107,6 +107,20 @@ addEventListener("click", (event) => {
   [chosen.href, chosen.textContent] = [tile.href, `Open ${tile.title}`];
 });
 
+const toast = document.getElementById("toast");
+const closePrompts = () => { for (const it of document.querySelectorAll(".confirm[open]")) { it.open = false; it.firstChild.focus(); } };
+addEventListener("keydown", (event) => { if (event.key === "Escape") closePrompts(); });
+addEventListener("click", async ({ target }) => {
+  if (target.matches(".close")) closePrompts();
+  if (!target.matches(".copy")) return;
+  const copied = navigator.clipboard.writeText(target.previousElementSibling.textContent);
+  toast.textContent = await copied.then(() => "Copied", () => "The browser refused to copy. Select the command instead.");
+  setTimeout(() => { toast.textContent = ""; }, 3000);
+});
+
+// A plan is for the options that it was made with, so it must not be started after they have changed.
+document.getElementById("options")?.addEventListener("input", () => { document.getElementById("plan").hidden = true; });
+
 // Prevent duplicate form submissions.
 addEventListener("submit", (event) => {
   if (event.target.method !== "post") return;

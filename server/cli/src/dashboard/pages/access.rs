@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use muster_proto::admin::v1::{Token, token::State as TokenState};
 
+use super::layout::{self, Section};
 use super::{View, parts};
 use crate::console::{format_timestamp, plain};
 use crate::dashboard::auth::Role;
@@ -18,16 +19,18 @@ const TOKENS_MAX: usize = 100;
 pub(super) fn page(view: &View<'_>) -> Markup {
     let content = html! {
         h1 { "Access" }
-        section #locks data-live { h2 { "Locks" } (locks(view)) }
         @if view.may(Role::Admin) {
             h2 { "Add a machine" }
             @if view.clusters.is_empty() { p.quiet { "There is no cluster yet." } } @else { (forms(view)) }
         }
         section #tokens data-live { h2 { "Tokens" } (tokens(view)) }
-        section #certificates data-live { h2 { "Certificates" } (certificates(view)) }
-        section #members data-live { h2 { "Servers" } (servers(view)) }
+        div.cards.halves {
+            section #locks data-live { h2 { "Locks" } div.card { (locks(view)) } }
+            section #certificates data-live { h2 { "Certificates" } (certificates(view)) }
+        }
+        @if !view.is_limited() { section #members data-live { h2 { "Servers" } (servers(view)) } }
     };
-    parts::page("Access", view, &content)
+    layout::page(Section::Access, "Access", view, &content)
 }
 
 fn locks(records: &Records) -> Markup {
@@ -39,13 +42,13 @@ fn locks(records: &Records) -> Markup {
 
 fn forms(records: &Records) -> Markup {
     html! {
-        form.row method="post" action="/token" {
+        form.row.card method="post" action="/token" {
             label { "Pool" (parts::select("pool", &pools(records))) }
             label { "Machines" input type="number" name="uses" value="1" min="1" max="100000" required; }
             button { "Create token" }
             span.quiet { "for machines with Muster's agent; valid for a day" }
         }
-        form.row method="post" action="/join-line" {
+        form.row.card method="post" action="/join-line" {
             label { "Cluster" (parts::select("cluster", &clusters(records))) }
             label { "Role" select name="role" { option value="worker" { "worker" } option value="control-plane" { "control plane" } } }
             label { "Node name" input name="node" placeholder="the machine's host name"; }

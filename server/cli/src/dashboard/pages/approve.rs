@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 
+use super::layout::{self, Section};
 use super::{View, parts};
 use crate::client::request_id;
 use crate::command::RecognisedMachine;
@@ -87,7 +88,7 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
 /// Renders the approval form for a pending machine.
 pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
     html! {
-        section.card {
+        section.card.spaced {
             h2 { "Approve machine" }
             p { "Compare its key with the one on the machine's own screen:" code.key { (plain(&node.key_fingerprint)) } }
             form.row method="post" action="/approve" {
@@ -119,14 +120,14 @@ pub(super) fn page(view: &View<'_>) -> Markup {
         (list("Machines listed in a cluster file", &listed))
         (list("Workers that have lost their keys", &back))
         @if !strangers.is_empty() { (unrecognized_form(view, &strangers)) }
-        @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "No pending machines can be approved in bulk. " a href="/" { "All machines" } } }
+        @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "No pending machines can be approved in bulk. " a href="/machines" { "All machines" } } }
         @if !others.is_empty() {
             h2 { "Other pending machines" }
             p { "Approve each one on its own page." }
             ul { @for node in &others { li { a href={ "/machine/" (node.id) } { (display_name(node)) } ": " (parts::prose(&status_reason(node))) } } }
         }
     };
-    parts::page("Approve", view, &content)
+    layout::page(Section::Machines, "Approve", view, &content)
 }
 
 /// Renders the bulk approval form for unrecognized machines. No machine is preselected.

@@ -1,17 +1,21 @@
 //! The cluster page: conditions, components, certificates, snapshots and maintenance.
 
+use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
-use http::StatusCode;
+use http::{StatusCode, header};
 use maud::{Markup, html};
 use muster_cluster::condition::NodeCondition;
-use muster_proto::admin::v1::{Cluster, Condition, Node, condition::Status, node_maintenance::Step};
+use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 
-use super::{View, fleet, parts};
+use super::layout::{self, Section};
+use super::parts::{self, confirm, table};
+use super::{PageRequest, View, overview, problems};
 use crate::console::{format_timestamp, plain};
 use crate::dashboard::auth::Role;
 use crate::dashboard::cache::now;
-use crate::dashboard::machines::{StatusCategory, age, display_name, status_reason};
+use crate::dashboard::machines::{StatusCategory, display_name, status_reason};
 use crate::dashboard::racks::natural_sort_key;
+use crate::dashboard::table::{Totals, select};
 use crate::show;
 
 /// Maximum number of machines listed on the cluster page. For the remaining machines, the
@@ -20,94 +24,87 @@ const MACHINES_MAX: usize = 50;
 
 /// Renders the page of the named cluster, with status 404 if there is none.
 pub(super) fn page(view: &View<'_>, name: &str) -> Response {
-    let cluster = view.clusters.values().find(|cluster| show::cluster_name(cluster) == name);
+    let Some(cluster) = view.cluster(name) else { return layout::not_found(view, Section::Clusters, "cluster") };
+    let nodes: Vec<&Node> = view.nodes.values().filter(|it| it.cluster == name && !it.name.is_empty()).collect();
+    let is_own = |id: &String| view.nodes.get(id).is_some_and(|node| node.cluster == name);
     let content = html! {
-        p { a href="/" { "All clusters" } }
+        p.crumbs { a href="/clusters" { "Clusters" } }
         div #cluster data-live {
-            @match cluster {
-                Some(cluster) => (sections(view, cluster, name)),
-                None => p { "There is no such cluster, or it was deleted." },
+            div.title { h1 { (plain(name)) } (health(cluster)) (actions(view, cluster, name)) }
+            (problems::list(view, |it| it.subject == name || it.nodes.iter().any(is_own)))
+            (problems::conditions(&cluster.conditions))
+            div.stats {
+                (parts::stat("Kubernetes", &show::heading_version(cluster), &html! { (plain(&show::endpoint(cluster))) }))
+                (overview::totals(&Totals::of(nodes.iter().copied(), &view.verdict), name))
             }
+            section.card #maintenance { (maintenance(view, cluster)) }
+            div.cards.halves {
+                section #versions { h2 { "API servers" } (versions(cluster)) }
+                section #etcd { h2 { "etcd members" } (etcd(cluster)) }
+                section #certificates { h2 { "Certificates" } (certificates(cluster)) }
+                section #snapshots { h2 { "etcd snapshots" } (snapshots(cluster)) }
+            }
+            section #nodes { h2 { "Machines" } (machines(view, name, &nodes)) }
         }
     };
-    let status = if cluster.is_some() { StatusCode::OK } else { StatusCode::NOT_FOUND };
-    (status, parts::page(&format!("Cluster {}", plain(name)), view, &content)).into_response()
+    layout::page(Section::Clusters, &format!("Cluster {name}"), view, &content).into_response()
 }
 
-fn sections(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
+fn actions(view: &View<'_>, cluster: &Cluster, name: &str) -> Markup {
+    let snapshot = "A control plane copies the data of etcd, and Muster's servers store it encrypted. Nothing restarts, \
+                    and no Pod is evicted.";
     html! {
-        h1 { "Cluster " (plain(name)) }
-        div.cards #problems { @for problem in view.verdict.problems.iter().filter(|it| it.subject == name) { (fleet::card(view, problem)) } }
-        section #conditions {
-            h2 { "Conditions" }
-            @if cluster.conditions.is_empty() { p.quiet { "None until its first control plane has joined." } } @else { (conditions(&cluster.conditions)) }
+        div.actions #cluster-actions {
+            (kubeconfig_link(cluster))
+            @if view.may(Role::Admin) && cluster.initialised {
+                (confirm(view, "Snapshot", (&cluster.id, &plain(name)), snapshot))
+                a.button #patch href={ "/patch?cluster=" (name) } { "Patch OS" }
+                a.button.main #upgrade href={ "/upgrade?cluster=" (name) } { "Upgrade Kubernetes" }
+            }
         }
-        section #maintenance { h2 { "Maintenance" } (maintenance(view, cluster)) }
-        section #nodes { h2 { "Machines" } (machines(view, name)) }
-        section #versions { h2 { "Versions" } (versions(cluster)) }
-        section #etcd { h2 { "etcd members" } (etcd(cluster)) }
-        section #certificates { h2 { "Certificates" } (certificates(cluster)) }
-        section #snapshots { h2 { "etcd snapshots" } (snapshots(cluster)) }
     }
 }
 
-/// Summarizes a cluster's conditions in a paragraph, if it has any.
+/// Renders the download button, if Muster can issue the certificates that the kubeconfig asks for.
+pub(super) fn kubeconfig_link(cluster: &Cluster) -> Markup {
+    html! {
+        @if cluster.issues_certificates {
+            a.button href={ "/cluster/" (show::cluster_name(cluster)) "/kubeconfig" } { "Download kubeconfig" }
+        }
+    }
+}
+
+pub(super) async fn kubeconfig(it: PageRequest, Path(name): Path<String>) -> Response {
+    let view = it.view();
+    let file = format!("attachment; filename=\"{name}.kubeconfig\"");
+    match view.cluster(&name).filter(|it| it.issues_certificates).map(crate::kubeconfig::for_download) {
+        Some(Ok(text)) => {
+            ([(header::CONTENT_TYPE, "application/yaml"), (header::CONTENT_DISPOSITION, &file)], text).into_response()
+        }
+        Some(Err(failure)) => (StatusCode::CONFLICT, failure.message).into_response(),
+        None => layout::not_found(&view, Section::Clusters, "kubeconfig"),
+    }
+}
+
+/// Summarizes a cluster's conditions in a badge.
 pub(super) fn health(cluster: &Cluster) -> Markup {
     let kind = match cluster.conditions.iter().filter(|it| !show::is_healthy(it)).map(show::is_rolling_out).min() {
         None => StatusCategory::Good,
-        Some(true) => StatusCategory::InProgress,
+        Some(true) => return parts::badge(StatusCategory::InProgress, "Rolling out"),
         Some(false) => StatusCategory::Bad,
     };
-    html! { @if !cluster.conditions.is_empty() { p { (marked(kind, &show::health(cluster))) } } }
+    if cluster.conditions.is_empty() {
+        parts::badge(StatusCategory::InProgress, "Not running yet")
+    } else {
+        parts::badge(kind, &show::health(cluster))
+    }
 }
 
 /// Renders the progress bar of a cluster's running rollout, if there is one.
 pub(super) fn rollout_bar(cluster: &Cluster) -> Markup {
     html! { @if let Some(rollout) = show::running_rollout(cluster).filter(|rollout| !rollout.rotates_ca) {
-        (fleet::bar(if show::is_upgrade(rollout) { "Upgraded" } else { "Reconfigured" }, rollout.machines_done, rollout.machines))
+        (parts::bar(if show::is_upgrade(rollout) { "Upgraded" } else { "Reconfigured" }, rollout.machines_done, rollout.machines))
     } }
-}
-
-/// Returns the display category, which determines the colour, for a status condition that is `True`
-/// or `False`.
-fn category(condition: &Condition) -> StatusCategory {
-    match (show::is_failing(condition), show::is_rolling_out(condition)) {
-        (false, _) => StatusCategory::Good,
-        (true, true) => StatusCategory::InProgress,
-        (true, false) => StatusCategory::Bad,
-    }
-}
-
-fn marked(kind: StatusCategory, text: &str) -> Markup {
-    html! { span class=(parts::class(kind)) { span aria-hidden="true" { (kind.mark()) " " } (text) } }
-}
-
-/// Renders the conditions of a cluster or a node as a table.
-pub(super) fn conditions(all: &[Condition]) -> Markup {
-    let rows = html! { @for it in all {
-        tr #{ "condition-" (it.r#type) } {
-            th scope="row" { (plain(&it.r#type)) }
-            td.tight { @match it.status() {
-                Status::True => (marked(category(it), "True")),
-                Status::False => (marked(category(it), "False")),
-                Status::Unknown => (marked(StatusCategory::AwaitingDecision, "Unknown")),
-                Status::NotApplicable => span.quiet { "NotApplicable" },
-            } }
-            td { (plain(&it.reason)) }
-            td.tight { @if let Some(since) = &it.last_transition_time { (age(since.seconds)) } }
-            td { (plain(&it.nodes.join(", "))) }
-            td { (plain(&it.message)) }
-        }
-    } };
-    table("Condition table", &["Type", "Status", "Reason", "For", "Nodes", "Message"], &rows)
-}
-
-fn table(label: &str, columns: &[&str], rows: &Markup) -> Markup {
-    html! {
-        div.scroll tabindex="0" role="region" aria-label=(label) {
-            table { thead { tr { @for column in columns { th scope="col" { (column) } } } } tbody { (rows) } }
-        }
-    }
 }
 
 /// Renders `rows` as a plain-text table, or "none known" if `rows` is empty. The first cell of each
@@ -116,15 +113,7 @@ fn text_table<const N: usize>(label: &str, columns: [&str; N], rows: &[[String; 
     let cells = html! { @for row in rows { tr { @for (at, cell) in row.iter().enumerate() {
         @if at == 0 { th scope="row" { (plain(cell)) } } @else { td { (plain(cell)) } }
     } } } };
-    html! { @if rows.is_empty() { p.quiet { (label) ": none known." } } @else { (table(label, &columns, &cells)) } }
-}
-
-/// Renders a button that asks for confirmation before it sends `operation` for the object `id`.
-fn confirm(view: &View<'_>, operation: &str, (id, name): (&str, &str), consequence: &str) -> Markup {
-    let form =
-        parts::action(&view.page_request.current_path, operation, id, &html! { button { (operation) " " (name) } });
-    // The ID keeps a live refresh from turning an open confirmation into a different one.
-    html! { div #{ "do-" (operation.to_lowercase()) "-" (id) } { (parts::confirmation(&format!("{operation} …"), consequence, &form)) } }
+    html! { @if rows.is_empty() { p.empty { (label) ": none known." } } @else { (table(label, &columns, &cells)) } }
 }
 
 fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
@@ -136,12 +125,15 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
     };
     html! {
         div #progress {
+            h2 { "Maintenance" }
+            @for warning in &cluster.warnings { p.ask { (parts::prose(warning)) } }
             (rollout_bar(cluster))
             @if state.paused { p.ask { "Paused by a user." } }
             @for pause in &state.safety_pauses { p.bad { "Paused by Muster: " (parts::prose(&pause.message)) } }
             @for line in &lines { p { (parts::prose(line)) } }
             @if state.cordoned > 0 { p { "Cordoned machines: " (state.cordoned) } } @else if lines.is_empty() { p.quiet { "Nothing is in progress." } }
         }
+        a.button #operations href={ "/operations?cluster=" (name) } { "Operations" }
         // Resuming would also clear Muster's safety pauses, which must be checked on the command
         // line first.
         @if view.may(Role::Admin) && (!state.paused || state.safety_pauses.is_empty()) {
@@ -154,7 +146,7 @@ fn maintenance(view: &View<'_>, cluster: &Cluster) -> Markup {
 pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
     let (step, name) = (show::step(node), display_name(node));
     let ask = |operation, consequence: &str| confirm(view, operation, (&node.id, &name), consequence);
-    let cluster = || view.clusters.values().find(|it| show::cluster_name(it) == node.cluster);
+    let cluster = || view.cluster(&node.cluster);
     let outage = is_control_plane(node).then(cluster).flatten().and_then(|cluster| show::api_outage(cluster, node));
     let outage = outage.map(|warning| format!(" {warning}")).unwrap_or_default();
     html! {
@@ -167,15 +159,14 @@ pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
     }
 }
 
-fn is_control_plane(node: &Node) -> bool {
+pub(super) fn is_control_plane(node: &Node) -> bool {
     node.role == muster_cluster::Role::ControlPlane.word()
 }
 
-fn machines(view: &View<'_>, cluster: &str) -> Markup {
-    let mut all: Vec<&Node> = view.nodes.values().filter(|it| it.cluster == cluster && !it.name.is_empty()).collect();
+fn machines(view: &View<'_>, cluster: &str, all: &[&Node]) -> Markup {
     // Keep a row in place when its button is pressed, unless the list is truncated.
     let is_cut = all.len() > MACHINES_MAX;
-    all.sort_by_cached_key(|it| {
+    let shown = select(all, 0..MACHINES_MAX, |it| {
         (
             !is_control_plane(it),
             is_cut && StatusCategory::of_node(it) == StatusCategory::Good,
@@ -183,20 +174,21 @@ fn machines(view: &View<'_>, cluster: &str) -> Markup {
         )
     });
     let may_act = view.may(Role::Admin);
-    let rows = html! { @for node in all.iter().take(MACHINES_MAX) {
+    let rows = html! { @for node in shown {
         tr #{ "m-" (node.id) } {
             th scope="row" { a href={ "/machine/" (node.id) } { (display_name(node)) } }
             td.tight { (plain(&node.role)) }
             td.tight { (parts::phase(node)) }
-            td { @if let Some(ready) = show::find_condition(&node.conditions, NodeCondition::NodeReady) { (plain(&ready.message)) } }
-            td { @if show::step(node) != Step::Idle { strong { (show::step(node).as_str_name()) } ": " } (parts::prose(&status_reason(node))) }
+            td.wraps { @if let Some(ready) = show::find_condition(&node.conditions, NodeCondition::NodeReady) { (plain(&ready.message)) } }
+            td.text {
+                    @if show::step(node) != Step::Idle { strong { (show::step(node).as_str_name()) } ": " } @if StatusCategory::of_node(node) != StatusCategory::Good { (parts::prose(&status_reason(node))) } }
             @if may_act { td { div.actions { (node_actions(view, node)) } } }
         }
     } };
     let columns = ["Name", "Role", "Phase", "Node", "Message", "Actions"];
     html! {
-        @if all.is_empty() { p.quiet { "None yet." } } @else { (table("Machine table", &columns[..columns.len() - usize::from(!may_act)], &rows)) }
-        @if is_cut { p { a href={ "/?cluster=" (cluster) "#table" } { "All " (all.len()) " machines" } } }
+        @if all.is_empty() { p.empty { "None yet." } } @else { (table("Machine table", &columns[..columns.len() - usize::from(!may_act)], &rows)) }
+        @if is_cut { p { a href={ "/machines?cluster=" (cluster) "#table" } { "All " (all.len()) " machines" } } }
     }
 }
 
@@ -207,8 +199,8 @@ fn versions(cluster: &Cluster) -> Markup {
     let mut rows: Vec<_> = cluster.api_server_versions.iter().map(row).collect();
     rows.sort();
     html! {
-        p { "Kubernetes " (plain(&show::versions(cluster, &show::spec(cluster).kubernetes.version))) }
         (text_table("API servers", ["API server", "Version"], &rows))
+        p.quiet { "Kubernetes " (plain(&show::versions(cluster, &show::spec(cluster).kubernetes.version))) }
     }
 }
 
@@ -248,7 +240,7 @@ fn snapshots(cluster: &Cluster) -> Markup {
         ]
     });
     html! {
-        p { (plain(&show::snapshot_summary(cluster, now()))) }
         (text_table("Snapshots", ["Number", "Taken", "Node", "Size", "Copies"], &rows.collect::<Vec<_>>()))
+        p.quiet { (plain(&show::snapshot_summary(cluster, now()))) }
     }
 }

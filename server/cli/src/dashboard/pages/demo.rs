@@ -8,8 +8,8 @@ use crate::dashboard::cache::Records;
 pub(super) fn sentence(records: &Records) -> Markup {
     html! {
         @if let Some(demo) = &records.demo {
-            p.card #demo data-live role="status" {
-                strong { (demo.sentence) }
+            p.notice #demo data-live role="status" {
+                (demo.sentence)
                 @if demo.fault.is_some() { " " a href="/time" { "See it in the timeline" } }
             }
         }

@@ -19,7 +19,7 @@ use crate::exit::{Exit, Failure};
 /// Lifetime of tokens created from the dashboard, in seconds.
 const TOKEN_TTL: u64 = 24 * 3600;
 
-/// A submitted action on machines, a cluster or a token.
+/// A submitted action on machines, a cluster, an operation or a token.
 #[derive(Deserialize)]
 pub(super) struct ActionForm {
     operation: String,
@@ -108,7 +108,7 @@ pub(super) async fn create_join_command(Extension(it): Extension<Viewer>, Form(f
 }
 
 /// Stores the result of an action and redirects the browser to `back`.
-fn redirect_with_result(it: &Viewer, back: &str, done: Result<ActionOutcome, Failure>) -> Response {
+pub(super) fn redirect_with_result(it: &Viewer, back: &str, done: Result<ActionOutcome, Failure>) -> Response {
     let title = ActionOutcome::title(&done);
     let outcome = done.unwrap_or_else(|Failure { message, next, exit, .. }| {
         // Omit the hint about contexts for a user who signed in with a link.

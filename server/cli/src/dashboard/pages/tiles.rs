@@ -11,8 +11,8 @@ use maud::{Markup, html};
 
 use super::View;
 use crate::dashboard::cache::Records;
-use crate::dashboard::machines::Search;
 use crate::dashboard::racks::{Group, Tile, counts, groups};
+use crate::dashboard::table::Search;
 use crate::verdict::MachineState;
 
 /// Number of recently sent tile sets to remember for incremental refreshes. A browser that shows an
@@ -101,10 +101,18 @@ fn size(groups: &[Group]) -> usize {
     SIZES.into_iter().find(fits).unwrap_or(6)
 }
 
-/// Shortens an ID to its prefix if the fleet is large and the prefix is unique.
-fn short<'a>(records: &Records, id: &'a str) -> &'a str {
-    let start = id.get(..SHORT_ID).filter(|_| records.nodes.len() > FULL_IDS_MAX);
-    start.filter(|start| records.machine(start).is_some()).unwrap_or(id)
+/// Shortens each tile's ID to its prefix if the fleet is large and the prefix is unique.
+fn shorten_ids(records: &Records, groups: &mut [Group]) {
+    if records.nodes.len() <= FULL_IDS_MAX {
+        return;
+    }
+    let sorted: Vec<&str> = records.nodes.keys().filter_map(|id| id.get(..SHORT_ID)).collect();
+    let shared: Vec<&str> = sorted.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]).collect();
+    for tile in groups.iter_mut().flat_map(|group| &mut group.tiles) {
+        if tile.id.get(..SHORT_ID).is_some_and(|start| shared.binary_search(&start).is_err()) {
+            tile.id.truncate(SHORT_ID);
+        }
+    }
 }
 
 /// Renders the tiles of all machines, or of the rack or pool selected by `search`.
@@ -118,19 +126,20 @@ pub(super) fn picture(view: &View<'_>, search: &Search) -> Markup {
     if groups.iter().any(is_requested) {
         groups.retain(is_requested);
     }
+    shorten_ids(view, &mut groups);
     let (sent, tiles) = (&view.fleet_cache.sent, groups.iter().flat_map(|group| &group.tiles));
-    let hashes = tiles.clone().map(|tile| sent.hasher.hash_one((short(view, &tile.id), &tile.name)));
+    let hashes = tiles.clone().map(|tile| sent.hasher.hash_one((&tile.id, &tile.name)));
     let (name, positions) = sent.compare(hashes.collect(), &view.page_request.picture);
     let mut positions = positions.into_iter();
     html! {
         section #tiles data-live data-picture=(name) class={ "size-" (size(&groups)) } aria-label="All machines, by rack or pool" {
             p.legend { @for (state, words) in counts(tiles) { span { i class=(letter(state)) {} (words) } " " } }
-            div.racks { @for group in &groups { (rack(view, group, &mut positions)) } }
+            div.racks { @for group in &groups { (rack(group, &mut positions)) } }
         }
     }
 }
 
-fn rack(records: &Records, group: &Group, positions: &mut impl Iterator<Item = Option<usize>>) -> Markup {
+fn rack(group: &Group, positions: &mut impl Iterator<Item = Option<usize>>) -> Markup {
     let tiles: Vec<(&Tile, Option<usize>)> = group.tiles.iter().zip(positions).collect();
     let runs = tiles.chunk_by(|(_, one), (_, next)| one.is_some_and(|one| *next == Some(one + 1)));
     let states: String = group.tiles.iter().map(|tile| letter(tile.state)).collect();
@@ -139,14 +148,14 @@ fn rack(records: &Records, group: &Group, positions: &mut impl Iterator<Item = O
     let link = serde_urlencoded::to_string(&group.search).unwrap_or_default();
     html! {
         div #{ "rack-" (link) } .rack .{ "of-" (columns(group).unwrap_or(0)) } .dark[states.contains('a')] {
-            a href={ "/?" (link) } title=(words) aria-label=(words) { (group.title) }
+            a href={ "/machines?" (link) } title=(words) aria-label=(words) { (group.title) }
             // For keyboard and screen reader users, the title links to a table of the same
             // machines.
             div.tiles aria-hidden="true" data-states=(states) {
                 @for run in runs { @match run.first() {
                     Some((_, Some(from))) => { i data-from=(from) data-count=(run.len()) {} }
                     Some((tile, None)) => {
-                        a class=(letter(tile.state)) tabindex="-1" href={ "/machine/" (short(records, &tile.id)) } title=(tile.name) {}
+                        a class=(letter(tile.state)) tabindex="-1" href={ "/machine/" (tile.id) } title=(tile.name) {}
                     }
                     None => {}
                 } }

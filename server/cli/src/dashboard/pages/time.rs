@@ -5,15 +5,15 @@ use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
 use serde::Deserialize;
 
+use super::layout::{self, Section};
 use super::{View, parts};
 use crate::console::plain;
 use crate::dashboard::cache::Records;
 use crate::dashboard::machines::{format_duration_ms, shortened};
 use crate::dashboard::timeline::{RowAlignment, TimelineChart};
-use crate::show;
 
 /// Maximum number of chart rows. With more machines, a sample is shown.
-const ROWS_MAX: usize = 40;
+pub(super) const ROWS_MAX: usize = 40;
 /// Width of the chart. This and the following dimensions are in SVG user units, which equal pixels
 /// in a saved image.
 const WIDTH: u64 = 1000;
@@ -37,22 +37,17 @@ pub(super) struct TimelineQuery {
 
 pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Markup {
     let content = html! {
-        h1 { "Time" }
+        p.crumbs { a href="/operations" { "Operations" } }
+        h1 { "Timeline" }
         form.row #search {
-            label { "Cluster" select name="cluster" {
-                option value="" { "all" }
-                @for cluster in view.clusters.values() {
-                    @let name = show::cluster_name(cluster);
-                    option value=(name) selected[name == params.cluster] { (plain(&name)) }
-                }
-            } }
+            (parts::cluster_filter(view, &params.cluster))
             label { "Start each row" select name="from" {
                 option value="" { "automatically" }
                 option value="clock" selected[params.from == "clock"] { "at the same time" }
                 option value="start" selected[params.from == "start"] { "when its machine started" }
             } }
-            button { "Show" }
-            a href={ "/time.svg?cluster=" (params.cluster) "&from=" (params.from) } { "Save as SVG" }
+            button.scriptless { "Show" }
+            a.button href={ "/time.svg?cluster=" (params.cluster) "&from=" (params.from) } { "Save as SVG" }
             button #png type="button" { "Save as PNG" }
         }
         div #picture data-live {
@@ -61,14 +56,14 @@ pub(super) fn page(view: &View<'_>, params: &TimelineQuery) -> Markup {
             @if let Some(path) = chart.as_ref().and_then(|it| it.critical_path.as_ref()) { p.note { "Underlined: " (path) } }
         }
     };
-    parts::page("Time", view, &content)
+    layout::page(Section::Operations, "Timeline", view, &content)
 }
 
 /// Wraps the chart so that it scrolls horizontally on a narrow screen and its text stays readable.
 pub(super) fn frame(picture: &Markup) -> Markup {
     html! {
         p.note.sideways { "Swipe to see the rest of the chart. →" }
-        div.scroll tabindex="0" role="region" aria-label="Timeline chart" { (picture) }
+        div.scroll.chart tabindex="0" role="region" aria-label="Timeline chart" { (picture) }
     }
 }
 
@@ -91,7 +86,7 @@ pub(super) fn node_timeline(node: &Node) -> Markup {
     draw(TimelineChart::for_node(node).as_ref())
 }
 
-fn draw(picture: Option<&TimelineChart>) -> Markup {
+pub(super) fn draw(picture: Option<&TimelineChart>) -> Markup {
     let Some(picture) = picture else {
         return html! { p.quiet { "No machine has started yet." } };
     };

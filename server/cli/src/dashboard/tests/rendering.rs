@@ -9,7 +9,7 @@ use crate::dashboard::machines::shortened;
 use crate::dashboard::timeline::TimelineChart;
 
 /// Returns the value of the first attribute called `name` in `page`.
-fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
+pub(super) fn attribute<'a>(page: &'a str, name: &str) -> &'a str {
     page.split_once(&format!(" {name}=\"")).expect(page).1.split('"').next().unwrap()
 }
 
@@ -36,16 +36,14 @@ async fn racks_and_tiles_link_to_their_machines() {
     let node = |number| Node { id: format!("{number:08}-long"), ..mk_racked(number, ["r1", "r2"][number % 2], number) };
     add(&pages.fleet_cache, (0..300).map(node).chain([Node { id: "00000008-twin".into(), ..mk_node(999, "Ready") }]));
     let (_, _, text) = pages.get("/").await;
-    for link in ["/?rack=r2", "/machine/00000007", "/machine/00000008-long"] {
+    for link in ["/machines?rack=r2", "/machine/00000007", "/machine/00000008-long"] {
         assert!(text.contains(&format!(r#"href="{link}""#)), "{link}: {text}");
     }
     assert!(pages.get("/machine/00000007").await.2.contains("<h1>w-000007</h1>"));
     assert_eq!(pages.get("/machine/00000008").await.0, 404, "two ids start so");
-    let (_, _, rack) = pages.get("/?rack=r2").await;
-    assert!(
-        rack.contains("150 of 301 machines") && rack.contains("Rows 1 to 100 of 150") && !rack.contains("w-000002")
-    );
-    let (_, _, rest) = pages.get("/?rack=r2&from=100").await;
+    let (_, _, rack) = pages.get("/machines?rack=r2").await;
+    assert!(rack.contains("150 of 301 machines") && rack.contains("Rows 1 to 50 of 150") && !rack.contains("w-000002"));
+    let (_, _, rest) = pages.get("/machines?rack=r2&from=100").await;
     assert_eq!(rest.matches("<tr id=").count(), 50);
 }
 
