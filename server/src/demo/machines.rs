@@ -24,7 +24,7 @@ use muster_cli::muster_token::MusterToken;
 /// Name of the file in a machine's directory that lists its injected faults.
 const FAULTS: &str = "simulator.faults";
 /// Number of racks that the machines are spread over.
-const RACKS: u32 = 4;
+const RACKS: usize = 4;
 
 /// Name prefix of the demo's temporary directories.
 pub(super) const DIRECTORY_PREFIX: &str = "muster-simulator-";
@@ -109,6 +109,7 @@ impl Machines {
         settings.token = Token::new(token.expose());
         settings.grace = Duration::from_secs(1);
         settings.exclusive = false;
+        settings.requested.labels.insert("rack".to_owned(), format!("rack-{}", self.all.len() % RACKS + 1));
         settings.facts = FactSource::Given(Box::new(self.facts(name)));
         let simulator = Simulator::new(SimulatorOptions {
             seed: name.to_owned(),
@@ -127,7 +128,7 @@ impl Machines {
         let (run, number) = (self.simulator, u32::try_from(self.all.len() + 1).unwrap_or(u32::MAX));
         let [_, high, middle, low] = number.to_be_bytes();
         let [first, second] = run.to_be_bytes();
-        let cpus: u32 = 16 << (number / RACKS % 3);
+        let cpus: u32 = 16 << (self.all.len() / RACKS % 3);
         Facts {
             uuid: format!("{run:08x}-0000-4000-8000-{number:012x}"),
             serial: format!("SIMULATED-{run:04x}-{number}"),
@@ -137,7 +138,6 @@ impl Machines {
             cpus,
             memory_mib: u64::from(cpus) * 4096,
             disks: vec![Disk { name: "nvme0n1".to_owned(), size: u64::from(cpus) << 36, ..Disk::default() }],
-            labels: [("rack".to_owned(), format!("rack-{}", (number - 1) % RACKS + 1))].into(),
             addresses: vec![Ipv4Addr::from_bits(Ipv4Addr::new(198, 18, 0, 0).to_bits() + number).to_string()],
             ..Facts::default()
         }

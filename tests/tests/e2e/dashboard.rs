@@ -190,7 +190,7 @@ async fn bulk_approval_denial_and_quarantine_can_each_be_undone_in_the_dashboard
     let said = browser.console().await?;
     ensure!(said.is_empty(), "{said:#?}");
 
-    let colour = "arguments[0](getComputedStyle(document.querySelector('#content a')).color)";
+    let colour = "arguments[0](getComputedStyle(document.querySelector('#content .badge')).color)";
     let fresh = browser.run(colour).await?;
     drop(dashboard);
     wait_for_text(&browser, LONG_TIMEOUT, &["Disconnected from the dashboard", " UTC."]).await?;
@@ -291,9 +291,7 @@ async fn user_upgrades_the_demo_cluster_and_retries_a_failed_node() -> Result<()
     let _demo = host.begin(&["demo", "--keep", "--servers=1", "--nodes=3", "--control-planes=1"], &log)?;
     let config = word_after(&log, "MUSTER_CONFIG=")?;
     host.use_credentials(Path::new(&config));
-    let machines = Path::new(&config).ancestors().map(|it| it.join("machines")).find(|it| it.is_dir());
-    let machines = machines.context("the demo has no machine directories")?;
-    let faults = machines.join("worker-2/simulator.faults");
+    let faults = Path::new(&config).with_file_name("machines").join("worker-2/simulator.faults");
     std::fs::write(&faults, "Fails=update-kubelet")?;
 
     browser.open(&word_after(&log, "Watch it: ")?).await?;
@@ -324,11 +322,14 @@ async fn user_upgrades_the_demo_cluster_and_retries_a_failed_node() -> Result<()
 
     browser.press("#operation a[href='/cluster/demo']").await?;
     confirm_action(&browser, "[id^=do-snapshot]", "was stored.").await?;
-    // The failure keeps the patch open until it is cancelled.
-    std::fs::write(&faults, "Fails=prepare-patch")?;
     browser.press("#patch").await?;
     check_page(&browser, &["Install all updates on 3 machines"]).await?;
     browser.press("#start button").await?;
+    wait_for_text_in(&browser, "#heading", &["Patch of demo", "Succeeded"]).await?;
+    std::fs::write(&faults, "Fails=reboot")?;
+    host.done(&["node", "reboot", "worker-2", "--yes", "--no-wait"])?;
+    browser.press("[href='/operations']").await?;
+    check_page(&browser, &["Reboot of worker-2", "Stopped"]).await?;
     confirm_action(&browser, "[id^=do-cancel]", "was cancelled.").await?;
     for (link, words) in [
         ("[href='/operations']", &["History", "Succeeded", "Cancelled"][..]),

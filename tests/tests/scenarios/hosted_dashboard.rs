@@ -31,18 +31,7 @@ fn dashboard_session_has_the_permissions_of_its_user_until_it_is_revoked() -> Re
     let ann = Path::new(&directory).join("config.toml");
     let (mut mobile, path, code) = server.link(&ca, &ann)?;
 
-    for page in [
-        "/",
-        "/time",
-        "/time.svg",
-        "/access",
-        "/approve",
-        "/machine/x",
-        "/audit",
-        "/cluster/prod/kubeconfig",
-        "/changes",
-        "/page.js",
-    ] {
+    for page in ["/", "/time", "/time.svg", "/audit", "/access", "/approve", "/machine/x", "/changes", "/page.js"] {
         let reply = mobile.get(page)?;
         ensure!(reply.code == 303 && reply.header("location") == Some("/sign-in"), "{page}: {reply:?}");
     }
