@@ -51,7 +51,7 @@ capture() { # NAME SCHEME PATH PATTERN
 }
 
 capture dashboard light / 'No problems.*Healthy'
-echo Fails=update-kubelet >"${MUSTER_CONFIG%/*}/machines/worker-27/simulator.faults"
+echo Fails=update-kubelet >"${MUSTER_CONFIG%/*}/machines/worker-12/simulator.faults"
 operation=$("$MUSTER_BINARIES/muster" cluster upgrade --to v1.36.3 --yes --no-wait -o name)
-capture dashboard-operation dark "/$operation" '1 problem.*Stopped'
-capture dashboard-machines light /machines 'Maintenance failed'
+capture dashboard-operation dark "/$operation" '1 problem: the upgrade.*Stopped'
+capture dashboard-machines light /machines '1 problem: the upgrade.*Maintenance failed'

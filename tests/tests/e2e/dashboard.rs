@@ -76,7 +76,7 @@ async fn user_can_approve_a_machine_in_the_dashboard_after_a_leader_failover() -
     let servers = status["enrolmentUrls"].as_array().context("no servers")?.iter().filter_map(|url| url.as_str());
     let endpoint = EnrolmentEndpoint { server: servers.collect::<Vec<_>>().join(","), ..host.endpoint()? };
     machine.run(&endpoint, None, &[])?;
-    wait_for_text(&browser, LONG_TIMEOUT, &["Needs action", HOST_NAME]).await?;
+    wait_for_text(&browser, LONG_TIMEOUT, &["Needs action", "Review its key"]).await?;
     browser.press("nav a[href='/machines']").await?;
     wait_for_text(&browser, SHORT_TIMEOUT, &["201 of 201 machines", HOST_NAME, "PendingApproval"]).await?;
     browser.save_screenshot("fleet.png").await?;
