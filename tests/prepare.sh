@@ -6,6 +6,7 @@
 #   tools          the programs that the ignored Rust tests run
 #   bmc            sushy-tools, which emulates Redfish BMCs
 #   browser        Chromium and axe-core
+#   oidc           oidc-provider, an OpenID Connect provider
 #   fuzz           a C++ compiler for libFuzzer
 #   qemu           QEMU, and the tools that build its images
 #   boot-files     a Debian image, and the boot files with a release build of the agent
@@ -14,7 +15,7 @@ set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=tests/common.sh
 . "$HERE/common.sh"
-NEEDS=(lab-tools tools bmc browser fuzz qemu boot-files packages)
+NEEDS=(lab-tools tools bmc browser oidc fuzz qemu boot-files packages)
 
 prepare_lab-tools() { install_packages age gpg gpg-agent nftables openssh-client python3-cryptography python3-venv swtpm; }
 
@@ -45,6 +46,11 @@ prepare_browser() {
   command -v npm >/dev/null || install_packages npm
   mkdir -p target/browser
   (cd target/browser && npm pack --silent axe-core@4.14.1 && tar xzf axe-core-*.tgz)
+}
+
+prepare_oidc() {
+  command -v npm >/dev/null || install_packages npm
+  [ -e target/oidc/node_modules/oidc-provider ] || npm install --silent --ignore-scripts --prefix target/oidc oidc-provider@9.16.1
 }
 
 prepare_fuzz() { install_packages g++; }

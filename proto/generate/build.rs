@@ -8,7 +8,8 @@ use std::{env, error::Error, path::PathBuf};
 
 use prost_build::{Service, ServiceGenerator};
 
-const FILES: [&str; 14] = [
+const FILES: [&str; 15] = [
+    "muster/enrolment/v1/sign_in.proto",
     "muster/enrolment/v1/enrolment.proto",
     "muster/join/v1/join.proto",
     "muster/admin/v1/cluster.proto",
@@ -27,7 +28,11 @@ const FILES: [&str; 14] = [
 
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
-const SECRET: [&str; 21] = [
+const SECRET: [&str; 25] = [
+    ".muster.enrolment.v1.Authorization",
+    ".muster.enrolment.v1.AuthorizationCode",
+    ".muster.enrolment.v1.SignInRequest",
+    ".muster.admin.v1.ApplyIssuerRequest",
     ".muster.enrolment.v1.Proof",
     ".muster.join.v1.StepPayload",
     ".muster.join.v1.File",

@@ -15,6 +15,11 @@ macro_rules! redact {
 
 redact!(
     crate::enrolment::v1::Proof,
+    crate::enrolment::v1::Authorization,
+    crate::enrolment::v1::AuthorizationCode,
+    crate::enrolment::v1::SignInRequest,
+    crate::admin::v1::ApplyIssuerRequest,
+    crate::enrolment::v1::sign_in_request::Credential,
     crate::join::v1::StepPayload,
     crate::join::v1::File,
     crate::admin::v1::PkiFile,

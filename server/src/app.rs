@@ -182,6 +182,7 @@ async fn load_identity(
         snapshots: Store::new(&config.server.data_dir, config.snapshots.max_size_mib, config.snapshots.min_free_mib),
         artifacts: crate::artifacts::Store::new(&config.server.data_dir, config.snapshots.min_free_mib),
         bandwidth: crate::context::files::Bandwidth::new(config.server.transfer_mib_per_second),
+        providers: crate::oidc::provider::Providers::default(),
         bmc_networks: config.bmc.networks().unwrap_or_default().into(),
         sign_in: None,
         stopping: shutdown.clone(),

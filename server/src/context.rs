@@ -68,6 +68,8 @@ pub struct Server {
     pub(crate) bandwidth: files::Bandwidth,
     /// The networks in which this server may connect to BMCs.
     pub(crate) bmc_networks: Arc<[ipnet::IpNet]>,
+    /// The cached metadata and keys of the OpenID Connect issuers.
+    pub(crate) providers: crate::oidc::provider::Providers,
     /// Sign-in codes for the web dashboard, or `None` if this server does not serve it.
     pub sign_in: Option<Arc<SignIn>>,
     /// Simulates the API servers and etcd of clusters that consist of simulated machines.
@@ -85,6 +87,12 @@ impl Server {
     /// Returns a copy of a cluster's record, or a `NotFound` refusal.
     pub(crate) fn cluster(&self, id: &ClusterId) -> Result<Cluster, ProposeError> {
         Ok(self.store.read(|state| state.cluster(id).cloned())?)
+    }
+
+    /// Returns the milliseconds until the access of `caller`, a SPIFFE ID, ends, or `None` if it does not expire.
+    pub(crate) fn remaining_access_ms(&self, caller: &str) -> Option<u64> {
+        let now_ms = self.store.now_ms();
+        self.store.read(|state| state.remaining_access_ms(caller, now_ms))
     }
 
     /// Returns each voter's network boot URL, as `http://HOST:PORT`.

@@ -6,6 +6,8 @@
 //! share one cache of records. It is updated with the credentials of one of those users for as long
 //! as any of the sessions exists.
 
+mod single_sign_on;
+
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
@@ -84,6 +86,8 @@ struct SignedIn {
 /// A signed-in browser session.
 struct BrowserSession {
     user: Peer,
+    /// The name that all of a person's sign-ins share.
+    principal: String,
     scope: UserScope,
     channel: Channel,
     actions: Actions,
@@ -150,7 +154,7 @@ impl DashboardSessions {
             },
             thread: LocalPoolHandle::new(1),
             signed_in: Mutex::new(SignedIn {
-                browsers: ExpiringMap::new(SESSIONS_MAX, |it: &BrowserSession| it.user.spiffe.id()),
+                browsers: ExpiringMap::new(SESSIONS_MAX, |it: &BrowserSession| it.principal.as_str()),
                 fleet_caches: BTreeMap::new(),
             }),
         }))
@@ -165,13 +169,15 @@ impl DashboardSessions {
         let (sessions, own) = (self.clone(), channel.clone());
         thread.spawn_pinned(move || perform(Rc::new(sessions.client_for(&own)), action_queue));
         let scope = server.store.read(|state| state.scope_of_user(user.spiffe.id()));
+        let principal = server.store.read(|state| state.principal_of(user.spiffe.id()));
         let mut signed_in = self.0.signed_in.lock();
         signed_in.fleet_caches.retain(|_, cache| cache.strong_count() > 0);
         let fleet_cache = signed_in.fleet_caches.get(&scope).and_then(Weak::upgrade);
         let fleet_cache = fleet_cache.unwrap_or_else(|| Arc::new(self.start_cache(scope.clone())));
         signed_in.fleet_caches.insert(scope.clone(), Arc::downgrade(&fleet_cache));
         let (watched, _over) = (user.clone(), over.clone().drop_guard());
-        let browser = BrowserSession { user, scope, channel, actions, fleet_cache, over: over.clone(), _over };
+        let browser =
+            BrowserSession { user, principal, scope, channel, actions, fleet_cache, over: over.clone(), _over };
         let cookie = signed_in.browsers.insert(Instant::now() + ttl, browser)?;
         drop(signed_in);
         tokio::spawn(self.clone().end(watched, ttl, over));
@@ -220,13 +226,21 @@ impl DashboardSessions {
     }
 }
 
+fn remote_address(request: &Extensions) -> IpAddr {
+    request.get::<Remote>().map_or(Ipv4Addr::UNSPECIFIED.into(), |Remote(from)| *from)
+}
+
 impl Authenticator for DashboardSessions {
     fn site(&self) -> &Site {
         &self.0.site
     }
 
+    fn single_sign_on(&self) -> Option<&dyn muster_cli::dashboard::SingleSignOn> {
+        Some(self)
+    }
+
     fn redeem(&self, code: &str, request: &Extensions) -> Result<String, SignInError> {
-        let from = request.get::<Remote>().map_or(Ipv4Addr::UNSPECIFIED.into(), |Remote(from)| *from);
+        let from = remote_address(request);
         let user = self.0.sign_in.redeem(code, from).map_err(|refused| {
             metrics::authentication_failed(AuthenticationFailure::Token);
             match refused {

@@ -1,11 +1,12 @@
 //! Muster's only Kubernetes and etcd client, and the controllers that use it.
 //!
 //! During its term, the leader runs one task per cluster (`task`), so that a slow cluster does not
-//! delay the others. The task has three independent parts:
+//! delay the others. The task has four independent parts:
 //!
 //! - `link` maintains a connection to one API server and runs the controllers: `nodes`, `requests`
 //!   (CSRs), `tokens`, `certificates`, `addons`, `settings` and `maintenance`.
 //! - `health` probes every component and records condition transitions.
+//! - `user_bindings` grants and revokes the users' kubectl access.
 //! - `etcd` monitors etcd and removes the members that the replicated state has marked for removal.
 //!
 //! `access` issues credentials and lists the API servers. `route` connects to each one directly or
@@ -44,10 +45,11 @@ mod tests;
 mod token_drift;
 mod tokens;
 mod transport;
+mod user_bindings;
 mod watcher;
 
 pub use crate::maintenance::kubernetes::preflight::check_upgrade;
 pub use import_survey::survey;
-pub use rbac_install::bind_users;
+
 pub use settings::restore_renewals;
 pub use task::run;

@@ -60,6 +60,7 @@ pub mod maintenance;
 pub mod membership;
 pub mod nodes;
 pub mod offline;
+mod oidc;
 pub mod operations;
 pub mod peers;
 pub mod power;

@@ -80,6 +80,11 @@ impl SignIn {
         Self { url, certificate, codes, failed_attempts: Mutex::default() }
     }
 
+    /// Returns the dashboard's origin, as `https://HOST:PORT`.
+    pub fn origin(&self) -> &str {
+        &self.url
+    }
+
     /// Returns the dashboard's TLS certificate.
     pub fn certificate(&self) -> &Arc<WebCertificate> {
         &self.certificate

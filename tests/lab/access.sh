@@ -38,7 +38,7 @@ set_up_kubectl() {
   retry 60 as_user ann kubectl auth can-i list pods -A
   check "a viewer can list Pods but not Secrets" \
     "$(for kind in pods secrets; do as_user ann kubectl auth can-i list $kind -A || true; done | xargs)" "yes no"
-  check "revoking says how long kubectl works" "$(muster user revoke ann --yes | has 'still works in cluster lab')" there
+  check "revoking removes the role" "$(muster user revoke ann --yes | has 'has lost its role in cluster lab')" there
 }
 
 # Saves the result of the first try to apply the add-on as $WORK/outcome. Fails until then.
@@ -57,7 +57,7 @@ install_network_plugin() {
 }
 
 first_certificate_status() { in_lab curl -sk --cert "$WORK/first.pem" -o /dev/null -w '%{http_code}' https://192.0.2.11:6443/api/v1/nodes; }
-is_viewer_refused() { ! as_user ann kubectl get pods >"$WORK/ann.txt" 2>&1; }
+is_viewer_refused() { ! as_user ann kubectl get pods >"$WORK/ann.txt" 2>&1 && grep -q 'could not get' "$WORK/ann.txt"; }
 check_kubectl_renewal() { # call after the first certificates have expired
   check_eventually 90 "the first certificate has ended" 401 first_certificate_status
   retry 60 is_viewer_refused || true
@@ -65,8 +65,5 @@ check_kubectl_renewal() { # call after the first certificates have expired
   cat "$WORK/ann.txt"
   check "the revoked user's kubectl does not" "$(has 'it was revoked' <"$WORK/ann.txt")" there
   as_user admin kubectl delete clusterrolebinding muster:users:admin --wait=false
-  as_user admin muster kubeconfig
-  check "a deleted binding locks out, and stays deleted" "$(as_user admin kubectl auth can-i list secrets || true)" no
-  as_user admin muster kubeconfig --restore-bindings
-  check "an administrator can restore the binding" "$(as_user admin kubectl auth can-i list secrets || true)" yes
+  check_eventually 60 "Muster restores a deleted binding" yes as_user admin kubectl auth can-i list secrets
 }

@@ -1065,55 +1065,6 @@ pub struct IssueClusterCertificateRequest {
     /// The certificate lifetime, from 5 to 3600 seconds. 0 selects 3600.
     #[prost(uint32, tag = "3")]
     pub ttl_seconds: u32,
-    #[prost(enumeration = "issue_cluster_certificate_request::Bindings", tag = "4")]
-    pub bindings: i32,
-}
-/// Nested message and enum types in `IssueClusterCertificateRequest`.
-pub mod issue_cluster_certificate_request {
-    /// Controls whether to create the ClusterRoleBindings for Muster's user groups.
-    #[derive(
-        Clone,
-        Copy,
-        Debug,
-        PartialEq,
-        Eq,
-        Hash,
-        PartialOrd,
-        Ord,
-        ::prost::Enumeration
-    )]
-    #[repr(i32)]
-    pub enum Bindings {
-        /// Do not change the bindings.
-        Unspecified = 0,
-        /// Create the bindings only if Muster has never created them in this cluster. Requires an
-        /// administrator in an imported cluster.
-        Once = 1,
-        /// Also recreate bindings that were deleted. Requires an administrator.
-        Restore = 2,
-    }
-    impl Bindings {
-        /// String value of the enum field names used in the ProtoBuf definition.
-        ///
-        /// The values are not transformed in any way and thus are considered stable
-        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-        pub fn as_str_name(&self) -> &'static str {
-            match self {
-                Self::Unspecified => "Unspecified",
-                Self::Once => "Once",
-                Self::Restore => "Restore",
-            }
-        }
-        /// Creates an enum from field names used in the ProtoBuf definition.
-        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-            match value {
-                "Unspecified" => Some(Self::Unspecified),
-                "Once" => Some(Self::Once),
-                "Restore" => Some(Self::Restore),
-                _ => None,
-            }
-        }
-    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterCertificate {
@@ -1127,12 +1078,13 @@ pub struct ClusterCertificate {
     /// The caller's Kubernetes user name.
     #[prost(string, tag = "4")]
     pub user: ::prost::alloc::string::String,
+    /// The group that only this user's key has.
     #[prost(string, tag = "5")]
     pub group: ::prost::alloc::string::String,
     /// The ClusterRole that the group is bound to: view or cluster-admin.
     #[prost(string, tag = "6")]
     pub cluster_role: ::prost::alloc::string::String,
-    /// The reason why the requested bindings could not be created. Empty otherwise.
+    /// The reason why the group may not be bound to that role yet. Empty otherwise.
     #[prost(string, tag = "7")]
     pub bindings_problem: ::prost::alloc::string::String,
 }
@@ -9652,8 +9604,14 @@ pub struct User {
     /// The time at which the user's access ends. Absent if the certificate can be renewed indefinitely.
     #[prost(message, optional, tag = "9")]
     pub expires: ::core::option::Option<crate::Timestamp>,
+    /// The name of the issuer through which the user signed in. Empty for a user that was added.
+    #[prost(string, tag = "10")]
+    pub issuer: ::prost::alloc::string::String,
+    /// The user's identifier at the issuer.
+    #[prost(string, tag = "11")]
+    pub subject: ::prost::alloc::string::String,
 }
-/// The most recent certificate issued to a user for a cluster. Kubernetes cannot revoke it.
+/// The most recent certificate issued to a user for a cluster.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LiveCertificate {
     #[prost(string, tag = "1")]
@@ -9663,6 +9621,9 @@ pub struct LiveCertificate {
     pub cluster: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "3")]
     pub not_after: ::core::option::Option<crate::Timestamp>,
+    /// Whether the cluster has confirmed that Muster's role bindings no longer include the user.
+    #[prost(bool, tag = "4")]
+    pub unbound: bool,
 }
 /// Access that remains valid after the user who created it is revoked.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -9760,6 +9721,89 @@ pub struct DashboardLink {
     pub url: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub expires: ::core::option::Option<crate::Timestamp>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SignOutRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+}
+/// An OpenID Connect provider, through which people or pipelines sign in.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Issuer {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "2")]
+    pub spec: ::core::option::Option<IssuerSpec>,
+    /// The audience that its tokens must have.
+    #[prost(string, tag = "3")]
+    pub audience: ::prost::alloc::string::String,
+    #[prost(bool, tag = "4")]
+    pub has_client_secret: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IssuerSpec {
+    /// The issuer identifier: an HTTPS URL that equals the `iss` claim.
+    #[prost(string, tag = "1")]
+    pub url: ::prost::alloc::string::String,
+    /// The CA certificates for its HTTPS servers, in PEM. If empty, each server's CA bundle is used.
+    #[prost(string, tag = "2")]
+    pub certificate_authority: ::prost::alloc::string::String,
+    /// The ID of this fleet's OAuth client. Set for people, and empty for pipelines.
+    #[prost(string, tag = "3")]
+    pub client_id: ::prost::alloc::string::String,
+    /// The scopes to request in addition to `openid`.
+    #[prost(string, repeated, tag = "4")]
+    pub scopes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The first matching rule decides the role. Later matching rules with at least that role add their
+    /// clusters. A token that matches none is refused.
+    #[prost(message, repeated, tag = "5")]
+    pub rules: ::prost::alloc::vec::Vec<AccessRule>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AccessRule {
+    /// The required claims. Each must equal the value, or be a list that contains it.
+    #[prost(btree_map = "string, string", tag = "1")]
+    pub claims: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// One of viewer, approver or admin.
+    #[prost(string, tag = "2")]
+    pub role: ::prost::alloc::string::String,
+    /// The names or IDs of existing clusters. Either this or `fleet` is required.
+    #[prost(string, repeated, tag = "3")]
+    pub clusters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the role applies to the whole fleet.
+    #[prost(bool, tag = "4")]
+    pub fleet: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListIssuersRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IssuerList {
+    #[prost(message, repeated, tag = "1")]
+    pub items: ::prost::alloc::vec::Vec<Issuer>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ApplyIssuerRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// A DNS-1123 label.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "3")]
+    pub spec: ::core::option::Option<IssuerSpec>,
+    /// The OAuth client's secret. If empty, the stored one is kept, unless the URL or client ID changes.
+    #[prost(string, tag = "4")]
+    pub client_secret: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteIssuerRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
 }
 /// A user's role. Each role includes the permissions of the preceding ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -10008,6 +10052,95 @@ pub mod user_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Revokes the caller, which must have signed in through an issuer.
+        pub async fn sign_out(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SignOutRequest>,
+        ) -> std::result::Result<tonic::Response<super::User>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.UserService/SignOut",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.UserService", "SignOut"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the OpenID Connect issuers, of which there are at most 16.
+        pub async fn list_issuers(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListIssuersRequest>,
+        ) -> std::result::Result<tonic::Response<super::IssuerList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.UserService/ListIssuers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.UserService", "ListIssuers"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates or replaces an issuer. Revokes its users, unless the change only appends rules or
+        /// replaces the client secret or the CA. The caller's own access must not expire.
+        pub async fn apply_issuer(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ApplyIssuerRequest>,
+        ) -> std::result::Result<tonic::Response<super::Issuer>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.UserService/ApplyIssuer",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.UserService", "ApplyIssuer"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes an issuer, and revokes its users.
+        pub async fn delete_issuer(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteIssuerRequest>,
+        ) -> std::result::Result<tonic::Response<super::Issuer>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.UserService/DeleteIssuer",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.UserService", "DeleteIssuer"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -10050,6 +10183,27 @@ pub mod user_service_server {
             &self,
             request: tonic::Request<super::CreateDashboardLinkRequest>,
         ) -> std::result::Result<tonic::Response<super::DashboardLink>, tonic::Status>;
+        /// Revokes the caller, which must have signed in through an issuer.
+        async fn sign_out(
+            &self,
+            request: tonic::Request<super::SignOutRequest>,
+        ) -> std::result::Result<tonic::Response<super::User>, tonic::Status>;
+        /// Lists the OpenID Connect issuers, of which there are at most 16.
+        async fn list_issuers(
+            &self,
+            request: tonic::Request<super::ListIssuersRequest>,
+        ) -> std::result::Result<tonic::Response<super::IssuerList>, tonic::Status>;
+        /// Creates or replaces an issuer. Revokes its users, unless the change only appends rules or
+        /// replaces the client secret or the CA. The caller's own access must not expire.
+        async fn apply_issuer(
+            &self,
+            request: tonic::Request<super::ApplyIssuerRequest>,
+        ) -> std::result::Result<tonic::Response<super::Issuer>, tonic::Status>;
+        /// Deletes an issuer, and revokes its users.
+        async fn delete_issuer(
+            &self,
+            request: tonic::Request<super::DeleteIssuerRequest>,
+        ) -> std::result::Result<tonic::Response<super::Issuer>, tonic::Status>;
     }
     /// Users and their credentials.
     #[derive(Debug)]
@@ -10339,6 +10493,186 @@ pub mod user_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = CreateDashboardLinkSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.UserService/SignOut" => {
+                    #[allow(non_camel_case_types)]
+                    struct SignOutSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::SignOutRequest>
+                    for SignOutSvc<T> {
+                        type Response = super::User;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SignOutRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::sign_out(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SignOutSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.UserService/ListIssuers" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListIssuersSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::ListIssuersRequest>
+                    for ListIssuersSvc<T> {
+                        type Response = super::IssuerList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListIssuersRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::list_issuers(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListIssuersSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.UserService/ApplyIssuer" => {
+                    #[allow(non_camel_case_types)]
+                    struct ApplyIssuerSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::ApplyIssuerRequest>
+                    for ApplyIssuerSvc<T> {
+                        type Response = super::Issuer;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ApplyIssuerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::apply_issuer(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ApplyIssuerSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.UserService/DeleteIssuer" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteIssuerSvc<T: UserService>(pub Arc<T>);
+                    impl<
+                        T: UserService,
+                    > tonic::server::UnaryService<super::DeleteIssuerRequest>
+                    for DeleteIssuerSvc<T> {
+                        type Response = super::Issuer;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteIssuerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as UserService>::delete_issuer(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteIssuerSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,3 +1,147 @@
+impl serde::Serialize for AccessRule {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.AccessRule", len)?;
+        if true {
+            struct_ser.serialize_field("claims", &self.claims)?;
+        }
+        if true {
+            struct_ser.serialize_field("role", &self.role)?;
+        }
+        if true {
+            struct_ser.serialize_field("clusters", &self.clusters)?;
+        }
+        if true {
+            struct_ser.serialize_field("fleet", &self.fleet)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AccessRule {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "claims",
+            "role",
+            "clusters",
+            "fleet",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Claims,
+            Role,
+            Clusters,
+            Fleet,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "claims" => Ok(GeneratedField::Claims),
+                            "role" => Ok(GeneratedField::Role),
+                            "clusters" => Ok(GeneratedField::Clusters),
+                            "fleet" => Ok(GeneratedField::Fleet),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AccessRule;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.AccessRule")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AccessRule, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut claims__ = None;
+                let mut role__ = None;
+                let mut clusters__ = None;
+                let mut fleet__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Claims => {
+                            if claims__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("claims"));
+                            }
+                            claims__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, _>>()?
+                            );
+                        }
+                        GeneratedField::Role => {
+                            if role__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("role"));
+                            }
+                            role__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Clusters => {
+                            if clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusters"));
+                            }
+                            clusters__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Fleet => {
+                            if fleet__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("fleet"));
+                            }
+                            fleet__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(AccessRule {
+                    claims: claims__.unwrap_or_default(),
+                    role: role__.unwrap_or_default(),
+                    clusters: clusters__.unwrap_or_default(),
+                    fleet: fleet__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.AccessRule", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for AddArtifactRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -1518,6 +1662,150 @@ impl<'de> serde::Deserialize<'de> for ApplyClusterResponse {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.ApplyClusterResponse", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for ApplyIssuerRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApplyIssuerRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if let Some(v) = self.spec.as_ref() {
+            struct_ser.serialize_field("spec", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("clientSecret", &self.client_secret)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ApplyIssuerRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "name",
+            "spec",
+            "client_secret",
+            "clientSecret",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Name,
+            Spec,
+            ClientSecret,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "name" => Ok(GeneratedField::Name),
+                            "spec" => Ok(GeneratedField::Spec),
+                            "clientSecret" | "client_secret" => Ok(GeneratedField::ClientSecret),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ApplyIssuerRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ApplyIssuerRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ApplyIssuerRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut name__ = None;
+                let mut spec__ = None;
+                let mut client_secret__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Spec => {
+                            if spec__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("spec"));
+                            }
+                            spec__ = map_.next_value()?;
+                        }
+                        GeneratedField::ClientSecret => {
+                            if client_secret__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clientSecret"));
+                            }
+                            client_secret__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(ApplyIssuerRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                    spec: spec__,
+                    client_secret: client_secret__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ApplyIssuerRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for ApproveNodeRequest {
@@ -8602,6 +8890,115 @@ impl<'de> serde::Deserialize<'de> for DeleteClusterRequest {
         deserializer.deserialize_struct("muster.admin.v1.DeleteClusterRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for DeleteIssuerRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.DeleteIssuerRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for DeleteIssuerRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "name",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Name,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "name" => Ok(GeneratedField::Name),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = DeleteIssuerRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.DeleteIssuerRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<DeleteIssuerRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut name__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(DeleteIssuerRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    name: name__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.DeleteIssuerRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Disconnection {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -12407,9 +12804,6 @@ impl serde::Serialize for IssueClusterCertificateRequest {
         if true {
             len += 1;
         }
-        if true {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.IssueClusterCertificateRequest", len)?;
         if true {
             struct_ser.serialize_field("cluster", &self.cluster)?;
@@ -12421,11 +12815,6 @@ impl serde::Serialize for IssueClusterCertificateRequest {
         }
         if true {
             struct_ser.serialize_field("ttlSeconds", &self.ttl_seconds)?;
-        }
-        if true {
-            let v = issue_cluster_certificate_request::Bindings::try_from(self.bindings)
-                .map_err(|_| serde::ser::Error::custom(format!("Invalid variant {}", self.bindings)))?;
-            struct_ser.serialize_field("bindings", &v)?;
         }
         struct_ser.end()
     }
@@ -12442,7 +12831,6 @@ impl<'de> serde::Deserialize<'de> for IssueClusterCertificateRequest {
             "csrDer",
             "ttl_seconds",
             "ttlSeconds",
-            "bindings",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -12450,7 +12838,6 @@ impl<'de> serde::Deserialize<'de> for IssueClusterCertificateRequest {
             Cluster,
             CsrDer,
             TtlSeconds,
-            Bindings,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12475,7 +12862,6 @@ impl<'de> serde::Deserialize<'de> for IssueClusterCertificateRequest {
                             "cluster" => Ok(GeneratedField::Cluster),
                             "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
                             "ttlSeconds" | "ttl_seconds" => Ok(GeneratedField::TtlSeconds),
-                            "bindings" => Ok(GeneratedField::Bindings),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -12498,7 +12884,6 @@ impl<'de> serde::Deserialize<'de> for IssueClusterCertificateRequest {
                 let mut cluster__ = None;
                 let mut csr_der__ = None;
                 let mut ttl_seconds__ = None;
-                let mut bindings__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Cluster => {
@@ -12523,97 +12908,411 @@ impl<'de> serde::Deserialize<'de> for IssueClusterCertificateRequest {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::Bindings => {
-                            if bindings__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("bindings"));
-                            }
-                            bindings__ = Some(map_.next_value::<issue_cluster_certificate_request::Bindings>()? as i32);
-                        }
                     }
                 }
                 Ok(IssueClusterCertificateRequest {
                     cluster: cluster__.unwrap_or_default(),
                     csr_der: csr_der__.unwrap_or_default(),
                     ttl_seconds: ttl_seconds__.unwrap_or_default(),
-                    bindings: bindings__.unwrap_or_default(),
                 })
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.IssueClusterCertificateRequest", FIELDS, GeneratedVisitor)
     }
 }
-impl serde::Serialize for issue_cluster_certificate_request::Bindings {
+impl serde::Serialize for Issuer {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
     where
         S: serde::Serializer,
     {
-        let variant = match self {
-            Self::Unspecified => "Unspecified",
-            Self::Once => "Once",
-            Self::Restore => "Restore",
-        };
-        serializer.serialize_str(variant)
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Issuer", len)?;
+        if true {
+            struct_ser.serialize_field("name", &self.name)?;
+        }
+        if let Some(v) = self.spec.as_ref() {
+            struct_ser.serialize_field("spec", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("audience", &self.audience)?;
+        }
+        if true {
+            struct_ser.serialize_field("hasClientSecret", &self.has_client_secret)?;
+        }
+        struct_ser.end()
     }
 }
-impl<'de> serde::Deserialize<'de> for issue_cluster_certificate_request::Bindings {
+impl<'de> serde::Deserialize<'de> for Issuer {
     #[allow(deprecated)]
     fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
     where
         D: serde::Deserializer<'de>,
     {
         const FIELDS: &[&str] = &[
-            "Unspecified",
-            "Once",
-            "Restore",
+            "name",
+            "spec",
+            "audience",
+            "has_client_secret",
+            "hasClientSecret",
         ];
 
-        struct GeneratedVisitor;
-
-        impl serde::de::Visitor<'_> for GeneratedVisitor {
-            type Value = issue_cluster_certificate_request::Bindings;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                write!(formatter, "expected one of: {:?}", &FIELDS)
-            }
-
-            fn visit_i64<E>(self, v: i64) -> std::result::Result<Self::Value, E>
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Name,
+            Spec,
+            Audience,
+            HasClientSecret,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
             where
-                E: serde::de::Error,
+                D: serde::Deserializer<'de>,
             {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Signed(v), &self)
-                    })
-            }
+                struct GeneratedVisitor;
 
-            fn visit_u64<E>(self, v: u64) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                i32::try_from(v)
-                    .ok()
-                    .and_then(|x| x.try_into().ok())
-                    .ok_or_else(|| {
-                        serde::de::Error::invalid_value(serde::de::Unexpected::Unsigned(v), &self)
-                    })
-            }
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
 
-            fn visit_str<E>(self, value: &str) -> std::result::Result<Self::Value, E>
-            where
-                E: serde::de::Error,
-            {
-                match value {
-                    "Unspecified" => Ok(issue_cluster_certificate_request::Bindings::Unspecified),
-                    "Once" => Ok(issue_cluster_certificate_request::Bindings::Once),
-                    "Restore" => Ok(issue_cluster_certificate_request::Bindings::Restore),
-                    _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "name" => Ok(GeneratedField::Name),
+                            "spec" => Ok(GeneratedField::Spec),
+                            "audience" => Ok(GeneratedField::Audience),
+                            "hasClientSecret" | "has_client_secret" => Ok(GeneratedField::HasClientSecret),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
                 }
+                deserializer.deserialize_identifier(GeneratedVisitor)
             }
         }
-        deserializer.deserialize_any(GeneratedVisitor)
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Issuer;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.Issuer")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Issuer, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut name__ = None;
+                let mut spec__ = None;
+                let mut audience__ = None;
+                let mut has_client_secret__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Name => {
+                            if name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("name"));
+                            }
+                            name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Spec => {
+                            if spec__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("spec"));
+                            }
+                            spec__ = map_.next_value()?;
+                        }
+                        GeneratedField::Audience => {
+                            if audience__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("audience"));
+                            }
+                            audience__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::HasClientSecret => {
+                            if has_client_secret__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("hasClientSecret"));
+                            }
+                            has_client_secret__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(Issuer {
+                    name: name__.unwrap_or_default(),
+                    spec: spec__,
+                    audience: audience__.unwrap_or_default(),
+                    has_client_secret: has_client_secret__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.Issuer", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for IssuerList {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.IssuerList", len)?;
+        if true {
+            struct_ser.serialize_field("items", &self.items)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for IssuerList {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "items",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Items,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "items" => Ok(GeneratedField::Items),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = IssuerList;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.IssuerList")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<IssuerList, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut items__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Items => {
+                            if items__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("items"));
+                            }
+                            items__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(IssuerList {
+                    items: items__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.IssuerList", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for IssuerSpec {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.IssuerSpec", len)?;
+        if true {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        if true {
+            struct_ser.serialize_field("certificateAuthority", &self.certificate_authority)?;
+        }
+        if true {
+            struct_ser.serialize_field("clientId", &self.client_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("scopes", &self.scopes)?;
+        }
+        if true {
+            struct_ser.serialize_field("rules", &self.rules)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for IssuerSpec {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "url",
+            "certificate_authority",
+            "certificateAuthority",
+            "client_id",
+            "clientId",
+            "scopes",
+            "rules",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Url,
+            CertificateAuthority,
+            ClientId,
+            Scopes,
+            Rules,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "url" => Ok(GeneratedField::Url),
+                            "certificateAuthority" | "certificate_authority" => Ok(GeneratedField::CertificateAuthority),
+                            "clientId" | "client_id" => Ok(GeneratedField::ClientId),
+                            "scopes" => Ok(GeneratedField::Scopes),
+                            "rules" => Ok(GeneratedField::Rules),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = IssuerSpec;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.IssuerSpec")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<IssuerSpec, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut url__ = None;
+                let mut certificate_authority__ = None;
+                let mut client_id__ = None;
+                let mut scopes__ = None;
+                let mut rules__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CertificateAuthority => {
+                            if certificate_authority__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("certificateAuthority"));
+                            }
+                            certificate_authority__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::ClientId => {
+                            if client_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clientId"));
+                            }
+                            client_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Scopes => {
+                            if scopes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("scopes"));
+                            }
+                            scopes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Rules => {
+                            if rules__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("rules"));
+                            }
+                            rules__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(IssuerSpec {
+                    url: url__.unwrap_or_default(),
+                    certificate_authority: certificate_authority__.unwrap_or_default(),
+                    client_id: client_id__.unwrap_or_default(),
+                    scopes: scopes__.unwrap_or_default(),
+                    rules: rules__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.IssuerSpec", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Job {
@@ -14134,6 +14833,77 @@ impl<'de> serde::Deserialize<'de> for ListEventsRequest {
         deserializer.deserialize_struct("muster.admin.v1.ListEventsRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for ListIssuersRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let len = 0;
+        let struct_ser = serializer.serialize_struct("muster.admin.v1.ListIssuersRequest", len)?;
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for ListIssuersRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                            Err(serde::de::Error::unknown_field(value, FIELDS))
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = ListIssuersRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.ListIssuersRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<ListIssuersRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                while map_.next_key::<GeneratedField>()?.is_some() {
+                    let _ = map_.next_value::<serde::de::IgnoredAny>()?;
+                }
+                Ok(ListIssuersRequest {
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.ListIssuersRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ListJobsRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -15160,6 +15930,9 @@ impl serde::Serialize for LiveCertificate {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.LiveCertificate", len)?;
         if true {
             struct_ser.serialize_field("user", &self.user)?;
@@ -15169,6 +15942,9 @@ impl serde::Serialize for LiveCertificate {
         }
         if let Some(v) = self.not_after.as_ref() {
             struct_ser.serialize_field("notAfter", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("unbound", &self.unbound)?;
         }
         struct_ser.end()
     }
@@ -15184,6 +15960,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
             "cluster",
             "not_after",
             "notAfter",
+            "unbound",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -15191,6 +15968,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
             User,
             Cluster,
             NotAfter,
+            Unbound,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -15215,6 +15993,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
                             "user" => Ok(GeneratedField::User),
                             "cluster" => Ok(GeneratedField::Cluster),
                             "notAfter" | "not_after" => Ok(GeneratedField::NotAfter),
+                            "unbound" => Ok(GeneratedField::Unbound),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -15237,6 +16016,7 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
                 let mut user__ = None;
                 let mut cluster__ = None;
                 let mut not_after__ = None;
+                let mut unbound__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::User => {
@@ -15257,12 +16037,19 @@ impl<'de> serde::Deserialize<'de> for LiveCertificate {
                             }
                             not_after__ = map_.next_value()?;
                         }
+                        GeneratedField::Unbound => {
+                            if unbound__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("unbound"));
+                            }
+                            unbound__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(LiveCertificate {
                     user: user__.unwrap_or_default(),
                     cluster: cluster__.unwrap_or_default(),
                     not_after: not_after__,
+                    unbound: unbound__.unwrap_or_default(),
                 })
             }
         }
@@ -25907,6 +26694,98 @@ impl<'de> serde::Deserialize<'de> for SetClusterCredentialsRequest {
         deserializer.deserialize_struct("muster.admin.v1.SetClusterCredentialsRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for SignOutRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SignOutRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SignOutRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SignOutRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.SignOutRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SignOutRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(SignOutRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.SignOutRequest", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Status {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -29126,6 +30005,12 @@ impl serde::Serialize for User {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.User", len)?;
         if true {
             struct_ser.serialize_field("name", &self.name)?;
@@ -29156,6 +30041,12 @@ impl serde::Serialize for User {
         if let Some(v) = self.expires.as_ref() {
             struct_ser.serialize_field("expires", v)?;
         }
+        if true {
+            struct_ser.serialize_field("issuer", &self.issuer)?;
+        }
+        if true {
+            struct_ser.serialize_field("subject", &self.subject)?;
+        }
         struct_ser.end()
     }
 }
@@ -29177,6 +30068,8 @@ impl<'de> serde::Deserialize<'de> for User {
             "clusterCertificates",
             "clusters",
             "expires",
+            "issuer",
+            "subject",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -29190,6 +30083,8 @@ impl<'de> serde::Deserialize<'de> for User {
             ClusterCertificates,
             Clusters,
             Expires,
+            Issuer,
+            Subject,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -29220,6 +30115,8 @@ impl<'de> serde::Deserialize<'de> for User {
                             "clusterCertificates" | "cluster_certificates" => Ok(GeneratedField::ClusterCertificates),
                             "clusters" => Ok(GeneratedField::Clusters),
                             "expires" => Ok(GeneratedField::Expires),
+                            "issuer" => Ok(GeneratedField::Issuer),
+                            "subject" => Ok(GeneratedField::Subject),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -29248,6 +30145,8 @@ impl<'de> serde::Deserialize<'de> for User {
                 let mut cluster_certificates__ = None;
                 let mut clusters__ = None;
                 let mut expires__ = None;
+                let mut issuer__ = None;
+                let mut subject__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Name => {
@@ -29304,6 +30203,18 @@ impl<'de> serde::Deserialize<'de> for User {
                             }
                             expires__ = map_.next_value()?;
                         }
+                        GeneratedField::Issuer => {
+                            if issuer__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("issuer"));
+                            }
+                            issuer__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Subject => {
+                            if subject__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("subject"));
+                            }
+                            subject__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(User {
@@ -29316,6 +30227,8 @@ impl<'de> serde::Deserialize<'de> for User {
                     cluster_certificates: cluster_certificates__.unwrap_or_default(),
                     clusters: clusters__.unwrap_or_default(),
                     expires: expires__,
+                    issuer: issuer__.unwrap_or_default(),
+                    subject: subject__.unwrap_or_default(),
                 })
             }
         }

@@ -1,3 +1,313 @@
+impl serde::Serialize for Authorization {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.Authorization", len)?;
+        if true {
+            struct_ser.serialize_field("issuer", &self.issuer)?;
+        }
+        if true {
+            struct_ser.serialize_field("url", &self.url)?;
+        }
+        if true {
+            struct_ser.serialize_field("userCode", &self.user_code)?;
+        }
+        if true {
+            struct_ser.serialize_field("deviceCode", &self.device_code)?;
+        }
+        if true {
+            struct_ser.serialize_field("intervalSeconds", &self.interval_seconds)?;
+        }
+        if true {
+            struct_ser.serialize_field("expiresInSeconds", &self.expires_in_seconds)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for Authorization {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "issuer",
+            "url",
+            "user_code",
+            "userCode",
+            "device_code",
+            "deviceCode",
+            "interval_seconds",
+            "intervalSeconds",
+            "expires_in_seconds",
+            "expiresInSeconds",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Issuer,
+            Url,
+            UserCode,
+            DeviceCode,
+            IntervalSeconds,
+            ExpiresInSeconds,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "issuer" => Ok(GeneratedField::Issuer),
+                            "url" => Ok(GeneratedField::Url),
+                            "userCode" | "user_code" => Ok(GeneratedField::UserCode),
+                            "deviceCode" | "device_code" => Ok(GeneratedField::DeviceCode),
+                            "intervalSeconds" | "interval_seconds" => Ok(GeneratedField::IntervalSeconds),
+                            "expiresInSeconds" | "expires_in_seconds" => Ok(GeneratedField::ExpiresInSeconds),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = Authorization;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.Authorization")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<Authorization, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut issuer__ = None;
+                let mut url__ = None;
+                let mut user_code__ = None;
+                let mut device_code__ = None;
+                let mut interval_seconds__ = None;
+                let mut expires_in_seconds__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Issuer => {
+                            if issuer__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("issuer"));
+                            }
+                            issuer__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Url => {
+                            if url__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("url"));
+                            }
+                            url__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::UserCode => {
+                            if user_code__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userCode"));
+                            }
+                            user_code__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::DeviceCode => {
+                            if device_code__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deviceCode"));
+                            }
+                            device_code__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::IntervalSeconds => {
+                            if interval_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("intervalSeconds"));
+                            }
+                            interval_seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::ExpiresInSeconds => {
+                            if expires_in_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("expiresInSeconds"));
+                            }
+                            expires_in_seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                    }
+                }
+                Ok(Authorization {
+                    issuer: issuer__.unwrap_or_default(),
+                    url: url__.unwrap_or_default(),
+                    user_code: user_code__.unwrap_or_default(),
+                    device_code: device_code__.unwrap_or_default(),
+                    interval_seconds: interval_seconds__.unwrap_or_default(),
+                    expires_in_seconds: expires_in_seconds__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.Authorization", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for AuthorizationCode {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.AuthorizationCode", len)?;
+        if true {
+            struct_ser.serialize_field("code", &self.code)?;
+        }
+        if true {
+            struct_ser.serialize_field("codeVerifier", &self.code_verifier)?;
+        }
+        if true {
+            struct_ser.serialize_field("origin", &self.origin)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for AuthorizationCode {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "code",
+            "code_verifier",
+            "codeVerifier",
+            "origin",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Code,
+            CodeVerifier,
+            Origin,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "code" => Ok(GeneratedField::Code),
+                            "codeVerifier" | "code_verifier" => Ok(GeneratedField::CodeVerifier),
+                            "origin" => Ok(GeneratedField::Origin),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = AuthorizationCode;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.AuthorizationCode")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<AuthorizationCode, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut code__ = None;
+                let mut code_verifier__ = None;
+                let mut origin__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Code => {
+                            if code__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("code"));
+                            }
+                            code__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CodeVerifier => {
+                            if code_verifier__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("codeVerifier"));
+                            }
+                            code_verifier__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Origin => {
+                            if origin__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("origin"));
+                            }
+                            origin__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(AuthorizationCode {
+                    code: code__.unwrap_or_default(),
+                    code_verifier: code_verifier__.unwrap_or_default(),
+                    origin: origin__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.AuthorizationCode", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for Challenge {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -108,6 +418,132 @@ impl<'de> serde::Deserialize<'de> for Challenge {
             }
         }
         deserializer.deserialize_struct("muster.enrolment.v1.Challenge", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for CodeFlow {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.CodeFlow", len)?;
+        if true {
+            struct_ser.serialize_field("origin", &self.origin)?;
+        }
+        if true {
+            struct_ser.serialize_field("codeChallenge", &self.code_challenge)?;
+        }
+        if true {
+            struct_ser.serialize_field("state", &self.state)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for CodeFlow {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "origin",
+            "code_challenge",
+            "codeChallenge",
+            "state",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Origin,
+            CodeChallenge,
+            State,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "origin" => Ok(GeneratedField::Origin),
+                            "codeChallenge" | "code_challenge" => Ok(GeneratedField::CodeChallenge),
+                            "state" => Ok(GeneratedField::State),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = CodeFlow;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.CodeFlow")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CodeFlow, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut origin__ = None;
+                let mut code_challenge__ = None;
+                let mut state__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Origin => {
+                            if origin__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("origin"));
+                            }
+                            origin__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CodeChallenge => {
+                            if code_challenge__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("codeChallenge"));
+                            }
+                            code_challenge__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::State => {
+                            if state__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("state"));
+                            }
+                            state__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(CodeFlow {
+                    origin: origin__.unwrap_or_default(),
+                    code_challenge: code_challenge__.unwrap_or_default(),
+                    state: state__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.CodeFlow", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for DeviceKeyProof {
@@ -2337,6 +2773,462 @@ impl<'de> serde::Deserialize<'de> for ServerStatement {
             }
         }
         deserializer.deserialize_struct("muster.enrolment.v1.ServerStatement", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SignInRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if self.credential.is_some() {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.SignInRequest", len)?;
+        if true {
+            struct_ser.serialize_field("issuer", &self.issuer)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("csrDer", pbjson::private::base64::encode(&self.csr_der).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("ttlSeconds", &self.ttl_seconds)?;
+        }
+        if let Some(v) = self.credential.as_ref() {
+            match v {
+                sign_in_request::Credential::AuthorizationCode(v) => {
+                    struct_ser.serialize_field("authorizationCode", v)?;
+                }
+                sign_in_request::Credential::DeviceCode(v) => {
+                    struct_ser.serialize_field("deviceCode", v)?;
+                }
+                sign_in_request::Credential::IdentityToken(v) => {
+                    struct_ser.serialize_field("identityToken", v)?;
+                }
+            }
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SignInRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "issuer",
+            "csr_der",
+            "csrDer",
+            "ttl_seconds",
+            "ttlSeconds",
+            "authorization_code",
+            "authorizationCode",
+            "device_code",
+            "deviceCode",
+            "identity_token",
+            "identityToken",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Issuer,
+            CsrDer,
+            TtlSeconds,
+            AuthorizationCode,
+            DeviceCode,
+            IdentityToken,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "issuer" => Ok(GeneratedField::Issuer),
+                            "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
+                            "ttlSeconds" | "ttl_seconds" => Ok(GeneratedField::TtlSeconds),
+                            "authorizationCode" | "authorization_code" => Ok(GeneratedField::AuthorizationCode),
+                            "deviceCode" | "device_code" => Ok(GeneratedField::DeviceCode),
+                            "identityToken" | "identity_token" => Ok(GeneratedField::IdentityToken),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SignInRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.SignInRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SignInRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut issuer__ = None;
+                let mut csr_der__ = None;
+                let mut ttl_seconds__ = None;
+                let mut credential__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Issuer => {
+                            if issuer__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("issuer"));
+                            }
+                            issuer__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CsrDer => {
+                            if csr_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("csrDer"));
+                            }
+                            csr_der__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::TtlSeconds => {
+                            if ttl_seconds__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("ttlSeconds"));
+                            }
+                            ttl_seconds__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::AuthorizationCode => {
+                            if credential__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("authorizationCode"));
+                            }
+                            credential__ = map_.next_value::<::std::option::Option<_>>()?.map(sign_in_request::Credential::AuthorizationCode)
+;
+                        }
+                        GeneratedField::DeviceCode => {
+                            if credential__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deviceCode"));
+                            }
+                            credential__ = map_.next_value::<::std::option::Option<_>>()?.map(sign_in_request::Credential::DeviceCode);
+                        }
+                        GeneratedField::IdentityToken => {
+                            if credential__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("identityToken"));
+                            }
+                            credential__ = map_.next_value::<::std::option::Option<_>>()?.map(sign_in_request::Credential::IdentityToken);
+                        }
+                    }
+                }
+                Ok(SignInRequest {
+                    issuer: issuer__.unwrap_or_default(),
+                    csr_der: csr_der__.unwrap_or_default(),
+                    ttl_seconds: ttl_seconds__.unwrap_or_default(),
+                    credential: credential__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.SignInRequest", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for SignedIn {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.SignedIn", len)?;
+        if true {
+            struct_ser.serialize_field("chainDer", &self.chain_der.iter().map(pbjson::private::base64::encode).collect::<Vec<_>>())?;
+        }
+        if true {
+            struct_ser.serialize_field("role", &self.role)?;
+        }
+        if true {
+            struct_ser.serialize_field("clusters", &self.clusters)?;
+        }
+        if true {
+            struct_ser.serialize_field("userUrls", &self.user_urls)?;
+        }
+        if true {
+            struct_ser.serialize_field("enrolmentUrls", &self.enrolment_urls)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for SignedIn {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "chain_der",
+            "chainDer",
+            "role",
+            "clusters",
+            "user_urls",
+            "userUrls",
+            "enrolment_urls",
+            "enrolmentUrls",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            ChainDer,
+            Role,
+            Clusters,
+            UserUrls,
+            EnrolmentUrls,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "chainDer" | "chain_der" => Ok(GeneratedField::ChainDer),
+                            "role" => Ok(GeneratedField::Role),
+                            "clusters" => Ok(GeneratedField::Clusters),
+                            "userUrls" | "user_urls" => Ok(GeneratedField::UserUrls),
+                            "enrolmentUrls" | "enrolment_urls" => Ok(GeneratedField::EnrolmentUrls),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = SignedIn;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.SignedIn")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<SignedIn, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut chain_der__ = None;
+                let mut role__ = None;
+                let mut clusters__ = None;
+                let mut user_urls__ = None;
+                let mut enrolment_urls__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::ChainDer => {
+                            if chain_der__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("chainDer"));
+                            }
+                            chain_der__ = 
+                                Some(map_.next_value::<Vec<::pbjson::private::BytesDeserialize<_>>>()?
+                                    .into_iter().map(|x| x.0).collect())
+                            ;
+                        }
+                        GeneratedField::Role => {
+                            if role__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("role"));
+                            }
+                            role__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Clusters => {
+                            if clusters__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("clusters"));
+                            }
+                            clusters__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::UserUrls => {
+                            if user_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userUrls"));
+                            }
+                            user_urls__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::EnrolmentUrls => {
+                            if enrolment_urls__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("enrolmentUrls"));
+                            }
+                            enrolment_urls__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(SignedIn {
+                    chain_der: chain_der__.unwrap_or_default(),
+                    role: role__.unwrap_or_default(),
+                    clusters: clusters__.unwrap_or_default(),
+                    user_urls: user_urls__.unwrap_or_default(),
+                    enrolment_urls: enrolment_urls__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.SignedIn", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for StartSignInRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.enrolment.v1.StartSignInRequest", len)?;
+        if true {
+            struct_ser.serialize_field("issuer", &self.issuer)?;
+        }
+        if let Some(v) = self.code_flow.as_ref() {
+            struct_ser.serialize_field("codeFlow", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for StartSignInRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "issuer",
+            "code_flow",
+            "codeFlow",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            Issuer,
+            CodeFlow,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "issuer" => Ok(GeneratedField::Issuer),
+                            "codeFlow" | "code_flow" => Ok(GeneratedField::CodeFlow),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = StartSignInRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.enrolment.v1.StartSignInRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<StartSignInRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut issuer__ = None;
+                let mut code_flow__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::Issuer => {
+                            if issuer__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("issuer"));
+                            }
+                            issuer__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::CodeFlow => {
+                            if code_flow__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("codeFlow"));
+                            }
+                            code_flow__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(StartSignInRequest {
+                    issuer: issuer__.unwrap_or_default(),
+                    code_flow: code_flow__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.enrolment.v1.StartSignInRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for Statement {

@@ -29,6 +29,7 @@ pub use crate::context::args::ContextCommand;
 pub use crate::doctor::args::{DoctorArgs, SupportArgs};
 pub use crate::job::args::{JobCommand, LockCommand, ReleaseLockArgs};
 pub use crate::kubeconfig::args::KubeconfigArgs;
+pub use crate::login::{LoginArgs, issuer::IssuerCommand};
 pub use crate::maintenance::args::{
     DrainArgs, DrainOptionArgs, MaintainedNodes, MaintenanceCommand, RolloutArgs, StartArgs, UpgradeArgs,
 };
@@ -164,6 +165,13 @@ pub enum Command {
     /// List, add and revoke users, or renew your own certificate
     #[command(subcommand)]
     User(UserCommand),
+    /// Sign in with single sign-on, or with a pipeline's identity token
+    Login(LoginArgs),
+    /// End your sign-in, including its kubectl access
+    Logout,
+    /// Apply, list and delete OpenID Connect issuers
+    #[command(subcommand)]
+    Issuer(IssuerCommand),
     /// Import, list and switch client contexts
     #[command(subcommand)]
     Context(ContextCommand),

@@ -2,7 +2,7 @@
 //! fails over between the servers in the client context.
 
 pub mod address;
-mod connect;
+pub(crate) mod connect;
 mod find;
 mod follow;
 mod list;

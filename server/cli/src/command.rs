@@ -44,7 +44,7 @@ use crate::{
     context::command,
     etcd,
     job::{self, lock},
-    kubeconfig, node, operation, os_image, server, snippet, token,
+    kubeconfig, login, node, operation, os_image, server, snippet, token,
 };
 
 /// Runs a CLI command. Commands such as `serve` and `doctor` are not handled here, but dispatched
@@ -82,6 +82,8 @@ pub(super) async fn run(
             status::client_version(console)
         }
         Command::Dashboard(args) if !args.link => dashboard::run(&args, globals, environment, console).await,
+        Command::Login(args) => Box::pin(login::run(&args, globals, environment, console)).await,
+        Command::Logout => Box::pin(login::log_out(globals, environment, console)).await,
         command => {
             validate_args(&command)?;
             let context = context::choose(globals, environment)?;
@@ -94,7 +96,8 @@ pub(super) async fn run(
             }
             console.detail(&format!("calling {}", session.server()));
             // Do not renew after `muster user`, which may have revoked the caller.
-            let may_renew = !matches!(command, Command::User(_)) && !context.is_self_contained();
+            let may_renew =
+                !matches!(command, Command::User(_)) && !context.is_self_contained() && !context.is_signed_in();
             let is_for_kubectl = matches!(&command, Command::Kubeconfig(args) if args.credential);
             let outcome = match command {
                 Command::User(command) => user::run(command, &context, &session, console).await,
@@ -175,6 +178,7 @@ pub(crate) async fn call(
         Command::Events(args) => events::run(&args, session, cluster, console).await,
         Command::Logs(args) => events::logs(&args, session, cluster, console).await,
         Command::Node(command) => Box::pin(node::run(command, session, cluster, console)).await,
+        Command::Issuer(command) => Box::pin(login::issuer::run(command, session, console)).await,
         Command::Ca(command) => ca::run(&command, session, console).await,
         Command::Server(command) => server::run(command, session, console).await,
         Command::Etcd(command) => etcd::run(command, session, cluster, console).await,
@@ -193,6 +197,8 @@ pub(crate) async fn call(
         | Command::Storage(_)
         | Command::User(_)
         | Command::Kubeconfig(_)
+        | Command::Login(_)
+        | Command::Logout
         | Command::Context(_)
         | Command::Restore(_)
         | Command::Doctor(_)

@@ -8,6 +8,7 @@ mod first;
 mod learn;
 mod manage;
 mod service;
+mod sign_in;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -23,6 +24,7 @@ pub use first::{FirstContext, write_first_context};
 pub(super) use learn::{learn, save_root_pin};
 pub(super) use manage::{add, all, make_current};
 pub(super) use service::ServiceContext;
+pub(super) use sign_in::{for_sign_in, remove_cached_certificates, save_sign_in};
 
 /// Default path of the configuration file, relative to the home directory.
 const DEFAULT_PATH: &str = ".config/muster/config.toml";
@@ -54,7 +56,7 @@ pub(crate) fn self_contained(name: &str, context: Context, pem: &str) -> Result<
 }
 
 /// The connection settings and user credentials for one fleet.
-#[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Context {
     /// Manually configured admin API URLs, such as `https://192.0.2.1:9445`. They are tried first,
@@ -76,9 +78,20 @@ pub struct Context {
     pub certificate: PathBuf,
     /// Path of the PEM private key, relative to the configuration file.
     pub key: PathBuf,
+    /// The enrolment URLs at which `muster login` signs in. Empty for a user that was added.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sign_in_servers: Vec<String>,
+    /// The issuer that `muster login --issuer` last selected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub issuer: Option<String>,
 }
 
 impl Context {
+    /// Checks whether `muster login` created the context. Its certificate cannot be renewed.
+    pub(crate) fn is_signed_in(&self) -> bool {
+        !self.sign_in_servers.is_empty()
+    }
+
     /// Returns the server URLs in the order to try them, without duplicates.
     pub fn all_servers(&self) -> Vec<String> {
         let learned = self.learned.iter().filter(|url| !self.servers.contains(url));
@@ -247,7 +260,7 @@ fn read(path: &Path) -> Result<Config, Failure> {
         match error.kind() {
             std::io::ErrorKind::NotFound => failure.with_next(
                 "on a voting server's host, run this as root, or as the user who runs `muster serve`; to set up a new \
-                 server: muster server init. Elsewhere, import the directory that `muster user add` created: \
+                 server: muster server init. Elsewhere, run `muster login`, or import the directory that `muster user add` created: \
                  muster context add NAME FOLDER",
             ),
             _ => failure,

@@ -34,8 +34,9 @@ use std::rc::Rc;
 use tokio::net::TcpListener;
 use tokio::task::LocalSet;
 
+pub use crate::login::code_flow::CodeVerifier;
 pub use actions::{ActionRequest, Actions, queue, run as perform};
-pub use auth::{Authenticator, Role, SignInError, Site, User, Viewer};
+pub use auth::{Authenticator, Role, SignInError, SingleSignOn, Site, User, Viewer};
 pub use cache::{FleetCache, follow};
 pub use demo::DemoPages;
 pub use pages::{SIGN_IN_BYTES_MAX, router};

@@ -211,7 +211,11 @@ fn exit_of(status: &Status) -> Exit {
     let reason = status.metadata().get(REASON_KEY);
     match status.code() {
         Code::Ok => Exit::Done,
-        Code::PermissionDenied if reason.is_some_and(|reason| reason == "NeedsAdministrator") => Exit::NotAllowed,
+        Code::PermissionDenied
+            if reason.is_some_and(|reason| reason == "NeedsAdministrator" || reason == "SignInEnded") =>
+        {
+            Exit::NotAllowed
+        }
         // With a reason, the state machine rejected the request itself rather than the caller.
         Code::PermissionDenied if reason.is_some() => Exit::Conflict,
         Code::NotFound | Code::AlreadyExists | Code::FailedPrecondition | Code::Aborted => Exit::Conflict,

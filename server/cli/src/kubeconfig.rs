@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_kubeadm::{endpoint::Endpoint, user_rbac};
-use muster_proto::admin::v1::{Cluster, issue_cluster_certificate_request::Bindings};
+use muster_proto::admin::v1::Cluster;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -57,16 +57,9 @@ pub(super) async fn run(
     let own = kubeconfig(&name, &cluster, (&endpoint, &address), &user);
     // Request a certificate now, so that problems surface immediately.
     let source = Source { context, session, cluster: &cluster.id, ttl: args.ttl };
-    let issued = source.renew(if args.restore_bindings { Bindings::Restore } else { Bindings::Once }).await?;
+    let issued = source.renew().await?;
     let (user, cluster_role) = (plain(&issued.user), plain(&issued.cluster_role));
-    if !issued.bindings_problem.is_empty() {
-        let command = user_rbac::binding_command(&plain(&issued.group), &cluster_role);
-        console.warn(&format!(
-            "warning: Muster could not grant its users permissions in the cluster: {}\nIf kubectl says Forbidden, \
-             run this again later, or have the cluster's administrator run: {command}",
-            plain(&issued.bindings_problem)
-        ));
-    }
+    credential::warn_unless_bound(&issued, console);
     warn_unless_reached(&address, console).await;
     if args.print {
         console.data(&if console.format == Format::Json { format!("{own:#}") } else { file::yaml(&own)? })?;

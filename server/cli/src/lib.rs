@@ -47,6 +47,7 @@ pub mod exit;
 pub mod inventory;
 mod job;
 mod kubeconfig;
+mod login;
 mod maintenance;
 pub mod muster_token;
 mod new_file;

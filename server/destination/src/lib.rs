@@ -18,6 +18,7 @@
 mod catalog;
 mod destination;
 mod directory;
+mod http_client;
 mod location;
 mod s3;
 #[cfg(test)]
@@ -25,6 +26,7 @@ mod tests;
 
 pub use catalog::{Catalog, Entry};
 pub use destination::{Author, Destination};
+pub use http_client::Transport;
 pub use location::Location;
 pub use s3::S3Access;
 

@@ -14,9 +14,9 @@ use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey as Key, Aws
 use object_store::{MultipartUpload, ObjectStore as _, ObjectStoreExt as _, RetryConfig, StaticCredentialProvider};
 use zeroize::Zeroizing;
 
+use crate::Transport;
 use crate::location::{Bucket, parse_endpoint};
 use crate::{Chunks, Objects};
-use transport::Transport;
 
 /// The size of each part of an upload but the last, in bytes. Only 1 part is in memory at a time.
 /// S3 allows 10,000 parts, so an object can have 78 GiB.

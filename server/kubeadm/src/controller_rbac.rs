@@ -23,6 +23,7 @@ use super::discovery::{CLUSTER_INFO, CLUSTER_INFO_BINDING, CLUSTER_INFO_NAMESPAC
 use super::group::{BootstrapGroup, GroupError, Role};
 use super::rbac::{KUBEADM_APPROVAL_BINDINGS, RBAC, Scope, group_subject, named_rule, rule};
 use super::token_secret::NAMESPACE;
+use super::user_rbac;
 use super::version::KubernetesVersion;
 
 /// The Kubernetes group in the client certificates that Muster's leader uses to access a cluster's
@@ -121,6 +122,12 @@ pub fn objects(cluster: &str, policies: bool) -> Result<Vec<Value>, GroupError> 
         named_rule(RBAC, &["clusterrolebindings"], &KUBEADM_APPROVAL_BINDINGS, &["get", "delete"]),
         // Reading its own objects lets the link detect that they were changed.
         named_rule(RBAC, &["clusterroles", "clusterrolebindings", "roles", "rolebindings"], &[NAME], &["get"]),
+        named_rule(
+            RBAC,
+            &["clusterrolebindings"],
+            &[user_rbac::ADMINISTRATORS.name, user_rbac::VIEWERS.name],
+            &["get"],
+        ),
         named_rule("admissionregistration.k8s.io", &policy_kinds, &[POLICY], &["get"]),
     ];
     objects_of(cluster, policies, &Subject::Group(GROUP.to_owned()), extra_rules)

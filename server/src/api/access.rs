@@ -5,7 +5,7 @@
 
 use muster_state::record::UserRole::{self, Admin, Approver, Viewer};
 
-use self::Reach::{Fleet, Own};
+use self::Reach::{Fleet, Own, Trust};
 
 /// One of the server's gRPC listeners. Each serves one kind of client on its own port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,14 +26,18 @@ pub enum Listener {
 pub enum Reach {
     /// The fleet. Users who are limited to some clusters may not call the RPC.
     Fleet,
+    /// Whom the fleet trusts: its servers and issuers. Either could extend the caller's access, so that must cover the
+    /// fleet and must not expire.
+    Trust,
     /// The caller's clusters, or the caller's own account. The handler enforces the limit; see
     /// `admin::confine`.
     Own,
 }
 
-/// The services for machines and servers: each with the only listener that serves it, and its RPCs.
+/// The services outside the admin API: each with the only listener that serves it, and its RPCs.
 const MACHINE_RPCS: &[(&str, Listener, &str)] = &[
     ("muster.enrolment.v1.EnrolmentService", Listener::Enrolment, "Enrol JoinServer"),
+    ("muster.enrolment.v1.SignInService", Listener::Enrolment, "StartSignIn SignIn"),
     (
         "muster.join.v1.JoinService",
         Listener::Nodes,
@@ -61,7 +65,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (POWER, Admin, Fleet, "BindBmc UnbindBmc"),
     (TOKENS, Viewer, Own, "ListTokens"),
     (TOKENS, Admin, Own, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
-    (TOKENS, Admin, Fleet, "CreateServerToken"),
+    (TOKENS, Admin, Trust, "CreateServerToken"),
     (JOBS, Viewer, Own, "ListJobs ListLocks"),
     // Some job kinds require a higher role.
     (JOBS, Approver, Own, "SubmitJob CancelJob"),
@@ -71,11 +75,13 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (OPERATIONS, Approver, Own, "RetryOperation"),
     (OPERATIONS, Admin, Own, "CancelOperation"),
     (SERVERS, Viewer, Fleet, "ListServers"),
-    (SERVERS, Admin, Fleet, "ApproveServer PromoteServer RemoveServer TransferLeader"),
+    (SERVERS, Admin, Trust, "ApproveServer PromoteServer"),
+    (SERVERS, Admin, Fleet, "RemoveServer TransferLeader"),
     (SERVERS, Admin, Fleet, "FinishServerUpgrade TakeRaftSnapshot"),
-    (USERS, Viewer, Own, "RenewUser CreateDashboardLink"),
-    (USERS, Viewer, Fleet, "ListUsers"),
+    (USERS, Viewer, Own, "RenewUser CreateDashboardLink SignOut"),
+    (USERS, Viewer, Fleet, "ListUsers ListIssuers"),
     (USERS, Admin, Fleet, "AddUser RevokeUser"),
+    (USERS, Admin, Trust, "ApplyIssuer DeleteIssuer"),
     (FLEET, Viewer, Own, "GetStatus Watch ListEvents WatchEvents"),
     (FLEET, Viewer, Fleet, "ExportAudit GetCaStatus GetSeal"),
     (FLEET, Admin, Fleet, "TakeBackup RunScheduledBackup RotateCa FinishCaRotation RotateDataKey"),

@@ -29,6 +29,7 @@ use crate::{
         self,
         api::{approval, logs},
     },
+    oidc::api::issuers,
     operations, power, servers,
     users::{self, api::cluster_access},
 };
@@ -399,6 +400,22 @@ muster_proto::impl_service!(
     impl UserService for Admin {
         async fn renew_user(&self, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
             users::api::renew(&self.server, request).await
+        }
+
+        async fn sign_out(&self, request: Request<SignOutRequest>) -> RpcResult<User> {
+            users::api::sign_out(&self.server, request).await
+        }
+
+        async fn list_issuers(&self, request: Request<ListIssuersRequest>) -> RpcResult<IssuerList> {
+            issuers::list(&self.server, request)
+        }
+
+        async fn apply_issuer(&self, request: Request<ApplyIssuerRequest>) -> RpcResult<Issuer> {
+            issuers::apply(&self.server, request).await
+        }
+
+        async fn delete_issuer(&self, request: Request<DeleteIssuerRequest>) -> RpcResult<Issuer> {
+            issuers::delete(&self.server, request).await
         }
 
         async fn list_users(&self, request: Request<ListUsersRequest>) -> RpcResult<UserList> {

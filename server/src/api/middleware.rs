@@ -142,9 +142,14 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
     let (name, key) = (peer.spiffe.id(), Digest(*peer.spki_fingerprint.as_bytes()));
     let user = server.store.read(|state| Some((state.role_of_user(name, &key)?, state.scope_of_user(name))));
     match user {
-        Some((_, scope)) if needed.reach == Reach::Fleet && !scope.is_fleet() => Some(Status::permission_denied(
+        Some((_, scope)) if needed.reach != Reach::Own && !scope.is_fleet() => Some(Status::permission_denied(
             format!("user {name} is limited to some clusters, and this concerns the fleet"),
         )),
+        Some(_) if needed.reach == Reach::Trust && server.remaining_access_ms(&peer.spiffe.to_string()).is_some() => {
+            Some(Status::permission_denied(
+                "your access expires, so you may not add servers or change issuers; root on a voter's host can",
+            ))
+        }
         Some((role, _)) if role >= needed.role => {
             connection.close_when(|| {
                 let left_ms = peer.not_after_ms.saturating_sub(server.store.clock_ms());
@@ -161,6 +166,12 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
                 "user {name} may not do this; an administrator of the fleet can check its role and clusters with `muster user list`"
             );
             Some(Status::permission_denied(why))
+        }
+        None if name.starts_with(muster_state::record::OIDC_USER_PREFIX) => {
+            let why = format!(
+                "the sign-in of {name} has ended: it was revoked, or its issuer was changed. Run `muster login`"
+            );
+            Some(super::status::with_reason(tonic::Code::PermissionDenied, why, "SignInEnded"))
         }
         None => {
             let why = format!(

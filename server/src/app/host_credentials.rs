@@ -61,6 +61,8 @@ impl<'a> FirstContext<'a> {
             servers: Vec::new(),
             learned,
             removed: BTreeSet::new(),
+            sign_in_servers: Vec::new(),
+            issuer: None,
             ca_hash: server.anchors.get().pin().to_string(),
             certificate: certificate.as_str().into(),
             key: key.as_str().into(),

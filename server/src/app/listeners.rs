@@ -6,7 +6,8 @@ pub mod memory;
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use muster_proto::{
-    admin::services, enrolment::v1::enrolment_service_server::EnrolmentServiceServer,
+    admin::services,
+    enrolment::v1::{enrolment_service_server::EnrolmentServiceServer, sign_in_service_server::SignInServiceServer},
     join::v1::join_service_server::JoinServiceServer,
 };
 use muster_trust::{IdentityCell, Role, https_config, server_config_with};
@@ -31,6 +32,7 @@ use crate::{
     discovery,
     enrolment::api::Enrolment,
     join::{api::Join, discovery_file::DiscoveryFiles},
+    oidc::api::SignInApi,
     sign_in::SignIn,
     telemetry::grpc::GrpcMetrics,
     web::certificate::WebCertificate,
@@ -168,7 +170,9 @@ impl Listen<'_> {
         let join = JoinServiceServer::new(Join { server: Arc::new(self.server.clone()) })
             .max_decoding_message_size(FROM_AGENTS_MAX)
             .max_encoding_message_size(TO_AGENTS_MAX);
-        let enrolment = middleware::guard(enrolment, Listener::Enrolment);
+        let sign_in =
+            SignInServiceServer::new(SignInApi(self.server.clone())).max_decoding_message_size(ENROLMENT_MESSAGE_MAX);
+        let enrolment = middleware::guard(Routes::new(enrolment).add_service(sign_in).prepare(), Listener::Enrolment);
         let join = middleware::guard(join, Listener::Nodes);
         let enrolment = self.listen(Listener::Enrolment, sockets.enrolment, ENROLMENT, enrolment)?;
         let nodes = self.listen(Listener::Nodes, sockets.nodes, NODES, join)?;

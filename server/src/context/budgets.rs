@@ -28,6 +28,12 @@ pub struct Budgets {
     pub changes: RateLimiter,
     /// Log writes that an agent causes, by node ID.
     pub node_writes: RateLimiter,
+    /// Calls of the sign-in service, by the caller's network.
+    pub sign_in_calls: RateLimiter,
+    /// Log writes that sign-ins cause, by issuer and subject.
+    pub sign_ins: RateLimiter,
+    /// Log lines and audit records about refused sign-ins, by their kind.
+    pub sign_in_refusals: RateLimiter,
 }
 
 impl Default for Budgets {
@@ -36,6 +42,10 @@ impl Default for Budgets {
             certificates: RateLimiter::new(CERTIFICATES_BURST, Duration::from_secs(20)),
             changes: RateLimiter::new(CHANGES_BURST, Duration::from_secs(5)),
             node_writes: RateLimiter::new(NODE_WRITES_BURST, Duration::from_secs(1)),
+            // Each waiting device flow calls every 5 s, and an office may share one address.
+            sign_in_calls: RateLimiter::new(300, Duration::from_millis(200)),
+            sign_ins: RateLimiter::new(300, Duration::from_secs(10)),
+            sign_in_refusals: RateLimiter::new(20, Duration::from_secs(180)),
         }
     }
 }

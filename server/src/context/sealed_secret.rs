@@ -33,6 +33,8 @@ pub enum Secret<'a> {
     FileHashKey(&'a ClusterId),
     /// The credentials for the BMC of a node name.
     Bmc(&'a ClusterId, &'a muster_state::NodeName),
+    /// The OAuth client secret of an issuer, by the issuer's name.
+    OidcClient(&'a str),
 }
 
 impl<'a> From<&'a SecretName> for Secret<'a> {
@@ -47,6 +49,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::ManagedFiles(cluster, _) | SecretName::SnapshotFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
             SecretName::StandbyKey(cluster, key) => Self::ClusterKey(cluster, key.private_file()),
+            SecretName::OidcClient(name) => Self::OidcClient(name),
             SecretName::Bmc(cluster, name) => Self::Bmc(cluster, name),
             SecretName::FileHashKey(cluster) => Self::FileHashKey(cluster),
         }
@@ -56,6 +59,7 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
 impl Secret<'_> {
     fn context(&self, revision: u64) -> SecretContext<'_> {
         let (cluster, kind, object) = match *self {
+            Self::OidcClient(name) => ("", "oidc-client", name),
             Self::FleetKey(role) => ("", "fleet-key", role),
             Self::ClusterKey(cluster, name) => (cluster.as_str(), "cluster-key", name),
             Self::CertificateKey(cluster) => (cluster.as_str(), "certificate-key", "certificate-key"),

@@ -71,6 +71,7 @@ impl TestServer {
             snapshots: etcd_backup::Store::new(temp_dir.path(), 1024, 0),
             artifacts: crate::artifacts::Store::new(temp_dir.path(), 0),
             bandwidth: super::files::Bandwidth::new(0),
+            providers: crate::oidc::provider::Providers::default(),
             bmc_networks: [].into(),
             sign_in: None,
             stopping: CancellationToken::new(),

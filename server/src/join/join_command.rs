@@ -126,10 +126,11 @@ pub async fn run(
     let embeds_root_ca = discovery_location(server, params.discovery)?.is_some_and(|location| location.uses_fleet_ca);
     let purpose = params.discovery.purpose(role, params.node_name);
     let before = token::tokens_for_same_node(server, id, &purpose);
+    let lifetime = token::Lifetime::for_caller(server, &params.caller, params.ttl_ms);
     let token = if cluster.initialised {
-        token::ensure_live_token(server, &cluster, purpose, params.ttl_ms).await?
+        token::ensure_live_token(server, &cluster, purpose, lifetime).await?
     } else {
-        token::ensure_pending_token(server, id, purpose, params.ttl_ms).await?
+        token::ensure_pending_token(server, id, purpose, lifetime).await?
     };
     // Commit a record of the recipient before anything is unsealed. Without a quorum, no secret is
     // released.

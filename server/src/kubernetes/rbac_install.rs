@@ -9,10 +9,10 @@ use futures_util::future::join_all;
 use http::Method;
 use kube::Client;
 use muster_cluster::drift::ClusterSettings;
-use muster_kubeadm::{rbac, user_rbac, version::KubernetesVersion};
+use muster_kubeadm::{rbac, version::KubernetesVersion};
 use muster_state::{
     command::{Applied, RecordApplied},
-    record::{Cluster, LinkCondition, Origin},
+    record::{Cluster, LinkCondition},
 };
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -87,16 +87,11 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     objects.extend(
         controller_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?,
     );
-    // In an imported cluster, an administrator decides whether Muster users get access.
-    let binds_users = cluster.origin == Origin::Created && !cluster.users_bound;
-    objects.extend(binds_users.then(user_rbac::bindings).into_iter().flatten());
     let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
     let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
     settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;
     put_all(&client, &objects).await.map_err(failing)?;
-    for applied in binds_users.then_some(Applied::UserBindings).into_iter().chain([Applied::Rbac]) {
-        server.store.propose(RecordApplied { cluster: cluster.id.clone(), applied }).await?;
-    }
+    server.store.propose(RecordApplied { cluster: cluster.id.clone(), applied: Applied::Rbac }).await?;
     for _ in 0..PROPAGATION.1 {
         if !check(&link.api.client).await.is_err_and(|error| error.is_forbidden()) {
             break;
@@ -113,18 +108,6 @@ pub(super) async fn put_all(client: &Client, objects: &[Value]) -> Result<(), St
         put(client, &path(object), object).await.map_err(named)
     });
     join_all(applied).await.into_iter().collect()
-}
-
-/// Applies the role bindings for the groups of Muster users, and records that in the state.
-///
-/// # Errors
-/// Returns a message if connecting, applying the bindings or committing the result fails.
-pub async fn bind_users(server: &Server, cluster: &Cluster) -> Result<(), String> {
-    let identity = Identity::Administrator("binding the users' groups");
-    let client = super::access::connect(server, cluster, identity).await.map_err(|error| error.to_string())?;
-    put_all(&client, &user_rbac::bindings()).await?;
-    let done = RecordApplied { cluster: cluster.id.clone(), applied: Applied::UserBindings };
-    server.store.propose(done).await.map_err(|err| err.to_string())
 }
 
 /// Applies the RBAC objects that bootstrap tokens need. Skips objects that are already correct.
@@ -151,7 +134,7 @@ pub(super) async fn install(client: &Client, cluster: &Cluster) -> Result<(), Li
     Ok(())
 }
 
-fn path(object: &Value) -> String {
+pub(super) fn path(object: &Value) -> String {
     let (metadata, version) = (&object["metadata"], text(&object["apiVersion"]));
     let resource = format!("{}s", text(&object["kind"]).to_lowercase()).replace("policys", "policies");
     let scope = metadata["namespace"].as_str().map(|namespace| format!("namespaces/{namespace}/"));

@@ -103,6 +103,7 @@ async fn run_cluster(server: Server, id: ClusterId, is_stale: bool) {
     tokio::join!(
         Box::pin(link::maintain(&shared)),
         Box::pin(health::monitor(&shared)),
+        Box::pin(super::user_bindings::reconcile(&shared)),
         Box::pin(etcd::monitor(&shared))
     );
 }

@@ -371,6 +371,8 @@ pub enum AuthenticationFailure {
     /// The client failed to prove that it holds its private key: its signed enrolment request or
     /// its CSR is invalid.
     Proof,
+    /// An OpenID Connect sign-in was refused.
+    Oidc,
 }
 
 /// Records the expiry time (Unix milliseconds) of the web certificate configured in `section`.

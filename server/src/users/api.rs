@@ -2,20 +2,24 @@
 
 pub(crate) mod cluster_access;
 
+use std::{collections::BTreeSet, time::Duration};
+
+use futures_util::future::join_all;
 use muster_proto::admin::v1::{
     AddUserRequest, CreateDashboardLinkRequest, DashboardLink, Grant as WireGrant, ListUsersRequest, LiveCertificate,
-    RenewUserRequest, RevokeUserRequest, User as WireUser, UserCertificate, UserList, UserRole as WireRole,
+    RenewUserRequest, RevokeUserRequest, SignOutRequest, User as WireUser, UserCertificate, UserList,
+    UserRole as WireRole,
 };
 use muster_secrets::pki::IssuedCertificate;
 use muster_state::{
-    Refusal, State,
-    command::RevokeUser,
+    ClusterId, Refusal, State,
+    command::{RevokeUser, SignOut},
     record::{User, UserRole, UserScope},
     users::grants::Grant,
 };
 use tonic::{Request, Response};
 
-use super::{certificate, lockout_check};
+use super::{certificate, cluster_certificate::wait_for_bindings, lockout_check};
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
@@ -28,6 +32,9 @@ use crate::{
     context::{OperationError, Server},
     sign_in::{CODE_TTL, SignInLinkError},
 };
+
+/// How long a revocation waits for the clusters.
+const UNBIND_TIMEOUT: Duration = Duration::from_secs(8);
 
 pub(crate) fn list(server: &Server, request: Request<ListUsersRequest>) -> RpcResult<UserList> {
     let caller_name = caller::user(&request)?.name;
@@ -44,7 +51,6 @@ pub(crate) fn list(server: &Server, request: Request<ListUsersRequest>) -> RpcRe
 }
 
 pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> RpcResult<UserCertificate> {
-    let caller_name = caller::user(&request)?.name;
     let (request, AddUserRequest { request_id: _, name, role, csr_der, clusters, ttl_seconds }) =
         read_mutation(server, request)?;
     let role = match WireRole::try_from(role) {
@@ -55,18 +61,22 @@ pub(crate) async fn add(server: &Server, request: Request<AddUserRequest>) -> Rp
             return Err(OperationError::invalid("role", "is required: viewer, approver or admin").into());
         }
     };
-    let find = |text: &String| match text.as_str() {
-        "" => Err(OperationError::invalid("clusters", "must not contain an empty name")),
-        text => server.store.read(|state| resolve::cluster(state, "clusters", text).map(|cluster| cluster.id.clone())),
-    };
-    let limited_to = clusters.iter().map(find).collect::<Result<_, _>>()?;
-    let scope = if clusters.is_empty() { UserScope::Fleet } else { UserScope::Clusters(limited_to) };
+    let scope = scope_of(server, "clusters", &clusters)?;
     let ttl_ms = (ttl_seconds > 0).then(|| ttl_seconds.saturating_mul(1000));
     // Otherwise the caller could outlast its own lifetime under another name.
-    let expires_ms = server.store.read(|state| state.users.get(&caller_name)?.expires_ms);
-    let remaining_ms = expires_ms.map(|at| at.saturating_sub(server.store.clock_ms()));
+    let remaining_ms = server.remaining_access_ms(&request.caller);
     let ttl_ms = ttl_ms.into_iter().chain(remaining_ms).min();
     Ok(certificate(certificate::add(server, request, (name, role, scope), ttl_ms, &csr_der).await?))
+}
+
+/// Resolves the names or IDs of clusters. An empty list means the whole fleet.
+pub(crate) fn scope_of(server: &Server, field: &'static str, clusters: &[String]) -> Result<UserScope, OperationError> {
+    let find = |text: &String| match text.as_str() {
+        "" => Err(OperationError::invalid(field, "must not contain an empty name")),
+        text => server.store.read(|state| resolve::cluster(state, field, text).map(|cluster| cluster.id.clone())),
+    };
+    let limited_to = clusters.iter().map(find).collect::<Result<_, _>>()?;
+    Ok(if clusters.is_empty() { UserScope::Fleet } else { UserScope::Clusters(limited_to) })
 }
 
 pub(crate) async fn renew(server: &Server, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
@@ -84,10 +94,32 @@ pub(crate) async fn revoke(server: &Server, request: Request<RevokeUserRequest>)
     }
     let command = RevokeUser { name: name.clone(), with_all_but: with_grants.then(|| caller_name.clone()) };
     server.store.propose_for(request, command).await?;
+    // A caller who has revoked themselves is about to lose the connection.
+    if server.store.read(|state| state.principal_of(&name) != state.principal_of(&caller_name)) {
+        wait_until_unbound(server, &name).await;
+    }
     let found = server.store.read(|state| state.users.get(&name).map(|known| render_user(state, &name, known)));
     let (grants, cluster_certificates) = (grants(server, &name, &caller_name), live_certificates(server, &name));
     let found = found.map(|found| WireUser { grants, cluster_certificates, ..found });
     found.map(Response::new).ok_or_else(|| refusal_status(&Refusal::not_found("user", name)))
+}
+
+pub(crate) async fn sign_out(server: &Server, request: Request<SignOutRequest>) -> RpcResult<WireUser> {
+    let name = caller::user(&request)?.name;
+    let (request, SignOutRequest { request_id: _ }) = read_mutation(server, request)?;
+    server.store.propose_for(request, SignOut { name: name.clone() }).await?;
+    let user = server.store.read(|state| state.users.get(&name).map(|known| render_user(state, &name, known)));
+    Ok(Response::new(user.unwrap_or_default()))
+}
+
+/// Waits until the clusters have removed a revoked user from their role bindings, or [`UNBIND_TIMEOUT`] has passed.
+async fn wait_until_unbound(server: &Server, name: &str) {
+    let now_ms = server.store.clock_ms();
+    let clusters: BTreeSet<ClusterId> = server.store.read(|state| {
+        let live = state.live_certificates(name, now_ms).into_iter();
+        live.map(|(_, id, _)| id.clone()).filter(|id| state.clusters.contains_key(id)).collect()
+    });
+    join_all(clusters.iter().map(|id| wait_for_bindings(server, id, UNBIND_TIMEOUT))).await;
 }
 
 pub(crate) fn link(server: &Server, request: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
@@ -125,6 +157,8 @@ pub(crate) fn render_user(state: &State, name: &str, known: &User) -> WireUser {
         revoked: known.revoked_ms.and_then(timestamp),
         clusters: known.scope.names(state),
         expires: known.expires_ms.and_then(timestamp),
+        issuer: known.oidc_identity().map(|it| it.issuer.clone()).unwrap_or_default(),
+        subject: known.oidc_identity().map(|it| it.subject.clone()).unwrap_or_default(),
         grants: Vec::new(),
         cluster_certificates: Vec::new(),
     }
@@ -143,6 +177,7 @@ fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
             // A cluster that was deleted from Muster may still be running.
             cluster: state.clusters.get(id).map_or_else(|| id.to_string(), |cluster| cluster.spec.name.clone()),
             not_after: timestamp(end_ms),
+            unbound: state.users.get(user).is_some_and(|it| it.revoked_ms.is_some()) && state.are_bindings_current(id),
         });
         live.collect()
     })

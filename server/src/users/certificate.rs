@@ -49,7 +49,7 @@ pub async fn renew(
 /// Signs a user's CSR. Called before the change is submitted to Raft, so that a signing failure is
 /// never recorded as success. The client receives the certificate only after the change is
 /// committed.
-fn sign(
+pub(crate) fn sign(
     server: &Server,
     name: &str,
     ttl_ms: Option<u64>,

@@ -1,6 +1,6 @@
 //! Issues short-lived client certificates with which users access a cluster's Kubernetes API.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
 use anyhow::Context as _;
 use muster_kubeadm::user_rbac;
@@ -8,7 +8,7 @@ use muster_secrets::pki::{
     CertificateRequest, ClientTerms, certificates_to_pem, file, issue_for_request, not_after_ms,
 };
 use muster_state::{
-    Digest,
+    ClusterId, Digest,
     command::ReleaseClusterCertificate,
     record::{Cluster, Origin, UserRole},
 };
@@ -16,8 +16,20 @@ use muster_state::{
 use crate::clusters::client_identity;
 use crate::context::{OperationError, Server, sealed_secret::Secret};
 
-/// Returns the Kubernetes group for a Muster role.
-pub(crate) const fn group(role: UserRole) -> user_rbac::Group {
+/// Waits at most `limit` until a cluster shows the role bindings of exactly its current users. Returns
+/// whether it does.
+pub(crate) async fn wait_for_bindings(server: &Server, id: &ClusterId, limit: Duration) -> bool {
+    let current = server.store.until_in_cluster(id, |state| state.are_bindings_current(id).then_some(()));
+    matches!(tokio::time::timeout(limit, current).await, Ok(Ok(())))
+}
+
+/// Returns the Kubernetes user name and group of a Muster user.
+pub(crate) fn subject(server: &Server, user: &str, key: &Digest) -> (String, String) {
+    (user_rbac::user(&server.store.read(|state| state.principal_of(user))), user_rbac::group(user, &key.0))
+}
+
+/// Returns the ClusterRoleBinding for a Muster role.
+pub(crate) const fn binding(role: UserRole) -> user_rbac::Binding {
     match role {
         UserRole::Viewer | UserRole::Approver => user_rbac::VIEWERS,
         UserRole::Admin => user_rbac::ADMINISTRATORS,
@@ -25,7 +37,7 @@ pub(crate) const fn group(role: UserRole) -> user_rbac::Group {
 }
 
 /// Allowed certificate lifetimes, in seconds. Kubernetes cannot revoke certificates, so the upper
-/// bound is how long a revoked user may keep access to a cluster.
+/// bound is how long a revoked user may keep access to a cluster that Muster cannot reach.
 const TTL_SECONDS: RangeInclusive<u32> = 5..=3600;
 
 /// A user's request for a Kubernetes client certificate.
@@ -43,9 +55,6 @@ pub struct ClientCertificateParams {
     pub csr: Vec<u8>,
     /// Requested lifetime in seconds, or 0 for the maximum.
     pub ttl_seconds: u32,
-    /// Whether this request also creates the cluster's RBAC bindings for Muster users. Used for the
-    /// audit record.
-    pub binds: bool,
 }
 
 /// Commits an audit record, then signs a Kubernetes client certificate. Returns the certificate in
@@ -59,7 +68,7 @@ pub async fn issue(
     cluster: &Cluster,
     params: ClientCertificateParams,
 ) -> Result<(String, u64), OperationError> {
-    let ClientCertificateParams { caller, user, user_key, role, csr, ttl_seconds, binds } = params;
+    let ClientCertificateParams { caller, user, user_key, role, csr, ttl_seconds } = params;
     let keys = server.keys()?;
     let sealed = cluster.keys.get(file::CA_KEY).filter(|_| cluster.issues_certificates());
     let sealed = sealed.ok_or_else(|| OperationError::FailedPrecondition(cannot_sign_reason(cluster)))?;
@@ -71,20 +80,19 @@ pub async fn issue(
     request
         .check_nameless()
         .map_err(|_| OperationError::invalid("csr_der", "must not contain a common name or URI SAN"))?;
-    let (kubernetes_user, group) = (user_rbac::user(&user), group(role).name);
+    let (kubernetes_user, group) = subject(server, &user, &user_key);
     let now_ms = server.store.clock_ms();
     let user_expires_ms = server.store.read(|state| state.users.get(&user)?.expires_ms).unwrap_or(u64::MAX);
     let until_ms = now_ms.saturating_add(u64::from(ttl_seconds) * 1000).min(user_expires_ms);
     let key = Digest(*request.pin().as_bytes());
     let id = cluster.id.clone();
-    let release =
-        ReleaseClusterCertificate { cluster: id, caller, user, user_key, role, key, not_after_ms: until_ms, binds };
+    let release = ReleaseClusterCertificate { cluster: id, caller, user, user_key, role, key, not_after_ms: until_ms };
     // Propose without a request ID: a deduplicated retry would get a certificate without an audit
     // record of its own.
     server.store.propose(release).await?;
     let ca = client_identity::ca(cluster).context("Muster has no CA certificate (ca.crt) for the cluster")?;
     let ca_key = Secret::ClusterKey(&cluster.id, file::CA_KEY).open(&keys.sealer, sealed)?;
-    let terms = ClientTerms { user: &kubernetes_user, group };
+    let terms = ClientTerms { user: &kubernetes_user, group: &group };
     let certificate = issue_for_request((ca, ca_key.as_slice()), &request, terms, now_ms, until_ms)
         .map_err(|error| OperationError::FailedPrecondition(format!("cluster {}: {error}", cluster.spec.name)))?;
     let end_ms = not_after_ms(&certificate).context("failed to read the expiry of the new certificate")?;

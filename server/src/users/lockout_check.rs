@@ -10,7 +10,7 @@ use crate::context::OperationError;
 /// # Errors
 /// Returns [`OperationError::FailedPrecondition`], with instructions on how to proceed.
 pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), OperationError> {
-    if caller != revoked || state.is_last_administrator(caller) {
+    if state.principal_of(caller) != state.principal_of(revoked) || state.is_last_administrator(caller) {
         return Ok(());
     }
     Err(OperationError::FailedPrecondition(format!(

@@ -131,6 +131,17 @@ impl Action {
             }
             Command::RevokeUser(it) => it.describe(state),
             Command::RenewUser(it) => msg::user(&it.name),
+            Command::SetIssuer(it) => it.describe(state),
+            Command::DeleteIssuer(it) => msg::issuer(&it.name),
+            Command::SignIn(it) => {
+                by = it.record.identity.describe();
+                it.user.describe(state)
+            }
+            Command::RefuseSignIn(it) => {
+                by = it.identity.describe();
+                it.reason.to_message()
+            }
+            Command::SignOut(it) => msg::user(&it.name),
             Command::CreateServerToken(it) => msg::server_token(&it.id),
             Command::ApproveServer(it) => msg::server_with_key(&it.server, &it.fingerprint),
             Command::PromoteServer(it) => msg::server(&it.server),

@@ -184,6 +184,11 @@ commands! {
     AddUser: Spares -> (),
     RevokeUser: Spares -> (),
     RenewUser: Spares -> (),
+    SetIssuer: Spares -> (),
+    DeleteIssuer: Spares -> (),
+    SignIn: Changes -> (),
+    RefuseSignIn: Spares -> (),
+    SignOut: Spares -> (),
     Report: Changes -> (),
     SubmitJob: Changes -> u64,
     CancelJob: Spares -> (),
@@ -370,6 +375,7 @@ pub use crate::nodes::commands::RemoveNode;
 pub use crate::nodes::commands::RetryNode;
 pub use crate::nodes::commands::UnlockNode;
 pub use crate::nodes::commands::record_hello::RecordHello;
+pub use crate::oidc::commands::{DeleteIssuer, RefuseSignIn, SetIssuer, SignIn, SignOut};
 pub use crate::operation::commands::{CancelOperation, RetryOperation};
 pub use crate::power::commands::{AdvancePower, PowerEvent};
 pub use crate::power::request::{PowerAction, RequestPower, SetBmc};

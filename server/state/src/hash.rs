@@ -29,6 +29,7 @@ impl State {
                 Change::InCluster(_)
                 | Change::Event(_)
                 | Change::TokenGone(_)
+                | Change::UserGone(_)
                 | Change::Fleet
                 | Change::StateHash
                 | Change::Other => {}
@@ -54,6 +55,7 @@ impl State {
         add_part(hash, part, &self.servers);
         add_part(hash, part, &self.server_tokens);
         add_part(hash, part, &self.users);
+        add_part(hash, part, &self.issuers);
         add_part(hash, part, &self.events);
         add_part(hash, part, &self.replies);
     }

@@ -61,6 +61,7 @@ pub mod limits;
 pub mod maintenance;
 pub mod message;
 pub mod nodes;
+mod oidc;
 pub mod operation;
 pub mod phase;
 pub mod power;

@@ -143,8 +143,18 @@ pub const CSR_EVENTS_MAX: u32 = 60;
 pub const CSR_MAX: usize = 8 * 1024;
 /// The maximum length of a request's caller (a SPIFFE ID) or ID (a UUID), in bytes.
 pub const REQUEST_TEXT_MAX: usize = 512;
-/// The maximum number of users, including revoked ones.
+/// The maximum number of users, including revoked ones. Added users and those of each issuer count
+/// separately.
 pub const USERS_MAX: usize = 4_096;
+/// The maximum number of users that one person's sign-ins occupy.
+pub const SIGN_INS_PER_PERSON_MAX: usize = 32;
+/// The maximum number of users that one pipeline's sign-ins occupy.
+pub const SIGN_INS_PER_PIPELINE_MAX: usize = 256;
+/// The maximum number of OpenID Connect issuers.
+pub const ISSUERS_MAX: usize = 16;
+/// How long a user is kept after it and its token have expired, in milliseconds. It covers a server
+/// whose clock is behind, and a command that is committed late.
+pub const EXPIRED_USER_KEPT_MS: u64 = 5 * 60 * 1000;
 /// The maximum number of servers in a fleet, including those pending approval.
 pub const SERVERS_MAX: usize = 64;
 /// The maximum number of voters. Each voter slows down every command, and 7 already tolerate 3

@@ -28,7 +28,7 @@ use crate::{
     },
     etcd, etcd_backup,
     fleet::{self, messages::data_keys},
-    jobs, join, maintenance, nodes, servers, users,
+    jobs, join, maintenance, nodes, oidc, servers, users,
 };
 
 /// The maximum number of items in a [`Message::list`]. Further items are only counted.
@@ -95,6 +95,7 @@ pub(crate) mod msg {
         join::messages::*,
         maintenance::messages::*,
         nodes::messages::*,
+        oidc::messages::*,
         operation::messages::*,
         power::messages::*,
         removal::messages::*,
@@ -135,6 +136,7 @@ fn render(code: &str, arguments: &[Message]) -> Option<String> {
         servers::messages::render,
         tokens::render,
         users::messages::render,
+        oidc::messages::render,
         crate::virtual_ip::messages::render,
     ]
     .iter()

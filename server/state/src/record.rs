@@ -32,6 +32,7 @@ pub use crate::nodes::record::{
     ApprovalStatus, Assurance, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node,
     PhaseEntry, Placement, Suggestion,
 };
+pub use crate::oidc::record::{AccessRule, Issuer, IssuerSpec, OIDC_USER_PREFIX, OidcIdentity, SignInRecord};
 pub use crate::operation::record::{Operation, Outcome, Target};
 pub use crate::removal::record::{Removal, RemovalStage, Replacement};
 pub use crate::restore::record::{Restore, RestoreStage};

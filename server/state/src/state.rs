@@ -53,6 +53,8 @@ pub enum Change {
     StateHash,
     /// A token was deleted from the state, and no longer appears in token lists.
     TokenGone(TokenId),
+    /// An expired user was deleted.
+    UserGone(String),
     /// Another record changed, such as an enrolment token. No controller depends on it.
     Other,
 }
@@ -146,8 +148,11 @@ pub struct State {
     pub last_server: u64,
     /// The tokens with which servers can request to join, by public ID.
     pub server_tokens: BTreeMap<TokenId, ServerToken>,
-    /// The users, by name. Revoked users are kept, so that their keys are never accepted again.
+    /// The users, by name. Revoked users are kept until they expire, so that their keys are refused.
     pub users: BTreeMap<String, User>,
+    /// The OpenID Connect issuers, by name.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub issuers: BTreeMap<String, crate::record::Issuer>,
     /// The voters' state hashes for each compared range of the Raft log, by the index of the
     /// range's last entry.
     pub comparisons: BTreeMap<u64, Comparison>,
@@ -215,6 +220,7 @@ impl State {
             | Change::Fleet
             | Change::StateHash
             | Change::TokenGone(_)
+            | Change::UserGone(_)
             | Change::Other => None,
         });
         let clusters: BTreeSet<ClusterId> = clusters.collect();
@@ -249,10 +255,11 @@ impl State {
 
     /// Executes a command: checks its version, the caller's scope and the state size, applies it, and writes the audit
     /// record if it changed anything.
-    fn execute(&mut self, request: Option<&Request>, command: Command, context: Context) -> Result<Reply, Refusal> {
+    fn execute(&mut self, request: Option<&Request>, mut command: Command, context: Context) -> Result<Reply, Refusal> {
         self.check_version(&command)?;
         request.map_or(Ok(()), |request| self.check_scope(&request.scope, &command))?;
         self.check_size_limit(&command, context)?;
+        self.limit_token_lifetimes(request, &mut command);
         let (bytes, action) = (crate::size_limit::bytes_of(&command), Action::for_command(self, request, &command));
         let made = crate::users::grants::created_by_command(request, &command);
         let last_operation = self.last_operation;

@@ -240,6 +240,7 @@ impl State {
             | Change::Fleet
             | Change::StateHash
             | Change::TokenGone(_)
+            | Change::UserGone(_)
             | Change::Other => None,
         });
         let changed: BTreeSet<&ClusterId> = changed.collect();

@@ -21,7 +21,6 @@ pub(crate) fn certificate(not_after_ms: u64) -> ReleaseClusterCertificate {
         role: UserRole::Viewer,
         key: digest(72),
         not_after_ms,
-        binds: false,
     }
 }
 
@@ -62,14 +61,42 @@ fn client_certificate_is_issued_only_for_the_current_key_and_role_of_the_user() 
 }
 
 #[test]
+fn bindings_name_a_key_from_its_first_certificate_until_its_revocation() {
+    let (mut world, id) = (formed(), world::c1());
+    let bound = |world: &World| world.state.bound_users(&id).unwrap();
+    world.done(ann());
+    assert_eq!(world.state.bound_users(&id), None);
+    world.done(certificate(world.now_ms + 60_000));
+    assert_eq!(bound(&world).0, [("ann".to_owned(), digest(71), UserRole::Viewer)]);
+    assert!(!world.state.are_bindings_current(&id));
+    world.done(applied(Applied::UserBindings(bound(&world).digest())));
+    assert!(world.state.are_bindings_current(&id));
+    world.done(RevokeUser { name: "ann".into(), with_all_but: None });
+    world.done(AddUser { key: digest(74), ..ann() });
+    assert!(bound(&world).0.is_empty() && !world.state.are_bindings_current(&id));
+}
+
+#[test]
+fn only_an_administrator_enables_bindings_in_an_imported_cluster() {
+    let (mut world, id) = (formed(), world::c1());
+    world.state.clusters.get_mut(&id).unwrap().origin = muster_state::record::Origin::Imported;
+    world.done(ann());
+    world.done(certificate(world.now_ms));
+    assert_eq!(world.state.bound_users(&id), None);
+    let (user, user_key, role) = ("bob".to_owned(), digest(74), UserRole::Admin);
+    world.done(AddUser::new(user.clone(), user_key, role));
+    world.done(ReleaseClusterCertificate { user, user_key, role, ..certificate(world.now_ms) });
+    assert_eq!(world.state.bound_users(&id).unwrap().0.len(), 2);
+}
+
+#[test]
 fn installing_the_rbac_rules_for_muster_does_not_mark_user_role_bindings_as_installed() {
     let mut world = formed();
     let flags = |world: &World| (cluster(world).rbac_installed, cluster(world).users_bound);
     assert_eq!(flags(&world), (false, false));
     world.done(applied(Applied::Rbac));
     assert_eq!(flags(&world), (true, false));
-    world.done(applied(Applied::UserBindings));
-    assert_eq!(flags(&world), (true, true));
+
     world.done(applied(Applied::Rbac));
     let events = world.state.events.iter().filter(|event| event.reason == Reason::RbacInstalled);
     assert_eq!(events.map(|event| event.message.to_string().contains("again")).collect::<Vec<_>>(), [false, true]);

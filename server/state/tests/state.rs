@@ -33,6 +33,7 @@ mod kubelets;
 mod linking;
 mod maintenance;
 mod naming;
+mod oidc;
 mod operations;
 mod pausing;
 mod properties;

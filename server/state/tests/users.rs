@@ -98,7 +98,7 @@ fn removing_a_server_revokes_its_local_admin_user_unless_no_other_admin_exists()
     assert!(world.state.events.iter().any(|event| event.reason == Reason::LastAdminRetained));
 }
 
-fn by(world: &mut World, user: &str, command: impl Into<Command>) {
+pub(crate) fn by(world: &mut World, user: &str, command: impl Into<Command>) {
     let (caller, id) = (format!("spiffe://f/user/{user}"), world.state.last_event.to_string());
     world
         .command(CommandEnvelope {

@@ -92,7 +92,7 @@ const COMPONENTS: &[(&str, &str)] = &[
 /// `wire`, `controller`, `kubernetes` or `config` belongs to the component of that name. All other
 /// submodules belong to the component `features`.
 const FEATURES: &str = "addons artifacts audit ca_rotation certificate_renewal clusters context enrolment etcd_backup fleet jobs join \
-                        maintenance restore nodes operations power servers users";
+                        maintenance restore nodes oidc operations power servers users";
 
 /// Packages under `server/` that are components, each with its modules that count as separate
 /// components.

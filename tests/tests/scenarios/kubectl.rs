@@ -124,26 +124,29 @@ fn user_gets_a_kubectl_certificate_for_their_role_until_their_access_is_revoked(
     server.done(&["wait", "cluster/prod", "--for", "control-planes=1"])?;
     wait_for_description(&server, "Next: muster kubeconfig prod")?;
     refuses(&server, &["kubeconfig", "--ttl=2h"], "one hour")?;
-    let written = server.muster(&["kubeconfig", "--restore-bindings"])?;
+    let written = server.muster(&["kubeconfig"])?;
     ensure!(written.stdout.contains("(cluster-admin)") && written.stderr.contains("--address"), "{written:?}");
     ensure!(!fs::read_to_string(server.home().join(".kube/config"))?.contains("PRIVATE"));
-    let unbound = "could not grant its users permissions";
+    let unbound = "kubectl may say Forbidden";
     ensure!(!written.stderr.contains(unbound), "{written:?}");
     plane.report_fault(&server, "ApiServerDown")?;
-    let warned = server.muster(&["kubeconfig", "--restore-bindings"])?;
+    wait_for_description(&server, "kube-apiserver is not running")?;
+    let bob = server.home().join("bob.toml").display().to_string();
+    server.done(&["user", "add", "bob", "--role=viewer", "--to-file", &bob])?;
+    let warned = server.muster(&["kubeconfig", "--print", "--config", &bob])?;
     ensure!(warned.stderr.contains(unbound) && warned.stderr.contains("kube-apiserver is not running"), "{warned:?}");
     plane.report_fault(&server, "")?;
     let own = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1"])?;
     assert_eq!(own["clusters"][0]["cluster"]["tls-server-name"], "prod.example");
-    ensure!(certificate(&exec(&server, &own)?)?.contains("muster:users:admin"));
+    ensure!(certificate(&exec(&server, &own)?)?.contains("muster:key:server-1:"));
 
     let directory = server.home().join("ann");
     server.done(&["user", "add", "ann", "--role", "approver", "--to", &directory.display().to_string()])?;
     let config = format!("--config={}/config.toml", directory.display());
-    refuses(&server, &["kubeconfig", "--restore-bindings", &config], "the role admin")?;
+
     let anns = server.json(&["kubeconfig", "--print", "--address=127.0.0.1:1", &config])?;
     let (first, cache) = (certificate(&exec(&server, &anns)?)?, cache_in(&directory)?);
-    ensure!(first.contains("muster:user:ann") && first.contains("muster:users:view"));
+    ensure!(first.contains("muster:user:ann") && first.contains("muster:key:ann:"));
     assert_eq!(fs::metadata(&cache)?.permissions().mode() & 0o777, 0o600);
     backdate_cache_field(&cache, "end_s")?;
     let all = thread::scope(|scope| {
@@ -155,7 +158,7 @@ fn user_gets_a_kubectl_certificate_for_their_role_until_their_access_is_revoked(
     assert_eq!(audit.lines().filter(|line| line.contains("user/ann") && line.contains("(Approver, ")).count(), 2);
 
     let revoked = server.done(&["user", "revoke", "ann", "--yes"])?;
-    ensure!(revoked.contains("kubectl of ann still works in cluster prod for "), "{revoked}");
+    ensure!(revoked.contains("kubectl of ann has lost its role in cluster prod"), "{revoked}");
     backdate_cache_field(&cache, "renew_s")?;
     let kept = exec(&server, &anns)?;
     ensure!(certificate(&kept)? == all[0] && kept.stderr.contains("it was revoked"), "{}", kept.stderr);

@@ -58,6 +58,7 @@ mod scheduled_backups;
 mod scopes;
 mod sealed;
 mod secrets;
+mod single_sign_on;
 mod single_use;
 mod snapshots;
 mod stock_clients;

@@ -19,7 +19,7 @@ use tonic::{Code, Status, client::Grpc, transport::Channel};
 const FILTERED: &str = "GetStatus Watch ListClusters ListNodes ListTokens ListJobs ListLocks ListEvents WatchEvents \
                         ApproveNodes RemovePendingNodes ListOperations ListArtifacts";
 /// The RPCs that act only on the caller's own account.
-const OWN_ACCOUNT: &str = "RenewUser CreateDashboardLink";
+const OWN_ACCOUNT: &str = "RenewUser CreateDashboardLink SignOut";
 
 /// Sends and receives encoded messages.
 struct Bytes;

@@ -15,7 +15,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
     ("Troubleshoot", &["doctor", "support"]),
     ("Servers", &["server", "backup", "restore", "storage"]),
-    ("Access", &["user", "context", "audit", "seal", "ca"]),
+    ("Access", &["login", "logout", "user", "issuer", "context", "audit", "seal", "ca"]),
     ("Other", &["pin", "completion", "manual", "version", "help"]),
 ];
 

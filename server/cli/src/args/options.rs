@@ -159,7 +159,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Etcd(EtcdCommand::Remove(args)) => {
             client(NAMED).cluster(cluster_option_agrees(Some(&args.name), chosen))
         }
-        Command::User(UserCommand::List) => client(DOCUMENT),
+        Command::User(UserCommand::List) | Command::Issuer(_) => client(DOCUMENT),
         Command::User(UserCommand::Add(_) | UserCommand::Revoke(_)) => client(NAMED),
         Command::User(UserCommand::Renew) => client(DOCUMENT),
         Command::Context(_) => accepts(CONFIGURED, NAMED),
@@ -170,8 +170,8 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         Command::Get(args) | Command::Nodes(args) => for_get(args, chosen),
         Command::Describe(args) => client(NAMED).cluster(describes_in_cluster(args, chosen)),
         Command::Dashboard(args) if args.link => client(DOCUMENT),
-        Command::Dashboard(_) => accepts(CONNECTED, TEXT),
-        Command::Doctor(_) | Command::Support(_) => accepts(CONNECTED, DOCUMENT),
+        Command::Dashboard(_) | Command::Logout => accepts(CONNECTED, TEXT),
+        Command::Doctor(_) | Command::Support(_) | Command::Login(_) => accepts(CONNECTED, DOCUMENT),
         Command::Wait(args) => client(NAMED).cluster(match &args.subject {
             Subject::Fleet => false,
             Subject::Node(_) => true,

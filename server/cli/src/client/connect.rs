@@ -41,7 +41,7 @@ const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// TLS client configuration and root CA pin for the servers of a context.
 #[derive(Debug)]
-pub(super) struct Tls {
+pub(crate) struct Tls {
     config: Arc<ClientConfig>,
     pin: Pin,
     /// Pin of the fleet's new root CA after a CA rotation. Unset until a server presents that CA.
@@ -57,7 +57,7 @@ impl Tls {
 
     /// Returns the pin of the fleet's current root CA. This is the pin from the client context,
     /// unless a server has presented a new root CA after a rotation.
-    pub(super) fn pin(&self) -> Pin {
+    pub(crate) fn pin(&self) -> Pin {
         self.successor().unwrap_or(self.pin)
     }
 
@@ -103,11 +103,28 @@ pub(super) fn tls_for_context(context: &Context) -> Result<Arc<Tls>, Failure> {
     Ok(Arc::new(Tls { config, pin, successor: OnceLock::new() }))
 }
 
+/// Builds the TLS configuration for a sign-in, which has no client certificate. `fleet` is the fleet's ID, if known.
+///
+/// # Errors
+/// Fails if the pin is invalid.
+pub(crate) fn tls_for_sign_in(context: &Context, fleet: Option<&str>) -> Result<Arc<Tls>, Failure> {
+    let pin: Pin =
+        context.ca_hash.parse().map_err(|error| Failure::new(Exit::Invalid, format!("invalid fleet pin: {error}")))?;
+    let verifier = match fleet {
+        Some(fleet) => ServerVerifier::for_fleet(Anchor::Pin(pin), fleet, context.removed_from(fleet)),
+        // A restored fleet has a new ID, but never reuses the ID of a server.
+        None => ServerVerifier::new(Anchor::Pin(pin))
+            .refusing(context.removed.iter().filter_map(|it| Some(it.split_once('/')?.1.to_owned()))),
+    };
+    let config = Arc::new(client_config_with(verifier.voters_only(), None).map_err(Failure::invalid)?);
+    Ok(Arc::new(Tls { config, pin, successor: OnceLock::new() }))
+}
+
 /// Connects to `server` within `limit`. The TLS handshake is also bounded by `CONNECT_TIMEOUT`.
 ///
 /// # Errors
 /// Fails if the server is unreachable or not trusted.
-pub(super) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Result<Channel, Failure> {
+pub(crate) async fn connect(server: &Uri, tls: Arc<Tls>, limit: Duration) -> Result<Channel, Failure> {
     let (host, port) = host_and_port(server);
     let authority = muster_dial::authority(host, port);
     // Resolved addresses are cached and used if the lookup in `dial` is too slow. `dial` reports

@@ -29,6 +29,10 @@ pub(crate) fn reject_expired(context: &Context, now: Timestamp) -> Result<(), Fa
     if now <= end {
         return Ok(());
     }
+    if context.is_signed_in() {
+        let failure = Failure::new(Exit::NotAllowed, format!("your sign-in to Muster expired on {end}"));
+        return Err(failure.with_next("muster login"));
+    }
     let name = peer.spiffe.id();
     let why = format!("the client certificate expired on {end} (local time is {now:.0})");
     if name.starts_with("server-") {
@@ -143,6 +147,8 @@ mod tests {
             servers: Vec::new(),
             learned: Vec::new(),
             removed: [].into(),
+            sign_in_servers: Vec::new(),
+            issuer: None,
             ca_hash: String::new(),
             certificate: certificate.to_owned(),
             key: certificate.with_extension("key"),

@@ -504,6 +504,22 @@ muster_proto::impl_service!(
             Ok(Response::new(UserCertificate::default()))
         }
 
+        async fn sign_out(&self, _: Request<SignOutRequest>) -> RpcResult<User> {
+            Err(Refusal::unimplemented("the scenarios test this with a real server"))
+        }
+
+        async fn list_issuers(&self, _: Request<ListIssuersRequest>) -> RpcResult<IssuerList> {
+            Err(Refusal::unimplemented("the scenarios test this with a real server"))
+        }
+
+        async fn apply_issuer(&self, _: Request<ApplyIssuerRequest>) -> RpcResult<Issuer> {
+            Err(Refusal::unimplemented("the scenarios test this with a real server"))
+        }
+
+        async fn delete_issuer(&self, _: Request<DeleteIssuerRequest>) -> RpcResult<Issuer> {
+            Err(Refusal::unimplemented("the scenarios test this with a real server"))
+        }
+
         async fn create_dashboard_link(&self, _: Request<CreateDashboardLinkRequest>) -> RpcResult<DashboardLink> {
             self.begin_call()
                 .map(|_| Response::new(DashboardLink { url: "https://m/sign-in?code=1".into(), expires: None }))

@@ -72,6 +72,8 @@ fn mk_session(directory: &Path, servers: &[&str], fleet: &FleetPki, role: Role) 
         servers: servers.iter().map(|url| (*url).to_owned()).collect(),
         learned: Vec::new(),
         removed: [].into(),
+        sign_in_servers: Vec::new(),
+        issuer: None,
         ca_hash: fleet.anchors().unwrap().pin().to_string(),
         certificate: "alice.crt".into(),
         key: "alice.key".into(),

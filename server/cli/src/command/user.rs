@@ -175,7 +175,7 @@ async fn register(
         _ => failure,
     })?;
     let chain: Vec<CertificateDer<'_>> = chain_der.into_iter().map(CertificateDer::from).collect();
-    let mut given = context.clone();
+    let mut given = Context { sign_in_servers: Vec::new(), issuer: None, ..context.clone() };
     let metadata = session.last_response_metadata();
     given.removed.extend(metadata.removed);
     given.learned.extend(metadata.servers.into_iter().filter(|url| !context.learned.contains(url)));
@@ -203,21 +203,32 @@ async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console)
     }
     console.data(&format!("user/{name} revoked"))?;
     ending.iter().try_for_each(|grant| console.data(&format!("{} revoked", named(grant))))?;
+    if !revoked.issuer.is_empty() {
+        let (subject, issuer) = (plain(&revoked.subject), plain(&revoked.issuer));
+        console.info(&format!(
+            "All sign-ins of {subject} have ended. To prevent new ones, remove its access at issuer {issuer}."
+        ));
+    }
     show_certificates(&revoked.cluster_certificates, console)?;
     show_grants(&name, &revoked.grants, console)
 }
 
-/// Prints how long the revoked users' kubectl certificates remain valid.
+/// Prints in which clusters the revoked users' kubectl certificates still work.
 fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<(), Failure> {
-    for LiveCertificate { user, cluster, not_after } in live {
+    for LiveCertificate { user, cluster, not_after, unbound } in live {
+        if *unbound {
+            console.data(&plain(&format!("kubectl of {user} has lost its role in cluster {cluster}")))?;
+            continue;
+        }
         let left = not_after.as_ref().map_or(0, |end| end.seconds.saturating_sub(console.now().as_second()));
         let (left, end) = (span(u64::try_from(left).unwrap_or_default()), format_timestamp(not_after.as_ref()));
-        console.data(&plain(&format!("kubectl of {user} still works in cluster {cluster} for {left}, until {end}")))?;
+        console
+            .data(&plain(&format!("kubectl of {user} may still work in cluster {cluster} for {left}, until {end}")))?;
     }
-    if !live.is_empty() {
+    if live.iter().any(|it| !it.unbound) {
         console.info(&format!(
-            "Kubernetes can't revoke a certificate. To lock all users out of a cluster now: kubectl delete \
-             clusterrolebinding {} {}. After the certificates expire: muster kubeconfig CLUSTER --restore-bindings",
+            "Muster keeps trying to update the role bindings. To lock all its users out of a cluster until then: \
+             kubectl delete clusterrolebinding {} {}",
             VIEWERS.name, ADMINISTRATORS.name
         ));
     }

@@ -90,7 +90,7 @@ fn edited(before: &str, name: &str, (config, after): (&Config, &Config)) -> Opti
     let contexts = document.entry("contexts").or_insert_with(implicit_table).as_table_like_mut()?;
     match contexts.get_mut(name) {
         Some(existing) => {
-            for key in ["servers", "learned", "removed", "ca_hash", "certificate", "key"] {
+            for key in ["servers", "learned", "removed", "ca_hash", "certificate", "key", "sign_in_servers", "issuer"] {
                 update(existing.as_table_like_mut()?, key, old.get("contexts")?.get(name)?, &wanted);
             }
             explain_learned(existing);

@@ -79,6 +79,8 @@ mod tests {
             servers: Vec::new(),
             learned: vec![server.to_owned()],
             removed: [].into(),
+            sign_in_servers: Vec::new(),
+            issuer: None,
             ca_hash: "sha256:00".into(),
             certificate: "user.crt".into(),
             key: "user.key".into(),

@@ -47,8 +47,13 @@ pub(crate) fn add(path: &Path, name: &str, directory: &Path, replace: bool) -> R
     let to = kept.clone().resolve_paths(path);
     copy(&imported.key, &to.key, 0o600)?;
     copy(&imported.certificate, &to.certificate, 0o644)?;
+    insert(path, name, kept)
+}
+
+/// Adds or replaces a context. Adding one alongside others clears the current context.
+pub(super) fn insert(path: &Path, name: &str, context: Context) -> Result<(), Failure> {
     let added = edit(path, name, |config| {
-        if config.contexts.insert(name.to_owned(), kept).is_none() {
+        if config.contexts.insert(name.to_owned(), context).is_none() {
             config.current_context = (config.contexts.len() == 1).then(|| name.to_owned());
         }
     });
@@ -56,11 +61,13 @@ pub(crate) fn add(path: &Path, name: &str, directory: &Path, replace: bool) -> R
 }
 
 fn copy(from: &Path, to: &Path, mode: u32) -> Result<(), Failure> {
-    let copied = fs::read(from).map(Zeroizing::new).and_then(|content| {
-        files::make_directory(files::parent_dir(to), 0o700)?;
-        files::replace(to, mode, &content)
-    });
-    copied.map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", to.display())))
+    let content = fs::read(from).map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", from.display())))?;
+    write(to, mode, &Zeroizing::new(content))
+}
+
+pub(super) fn write(to: &Path, mode: u32, content: &[u8]) -> Result<(), Failure> {
+    let written = files::make_directory(files::parent_dir(to), 0o700).and_then(|()| files::replace(to, mode, content));
+    written.map_err(|error| Failure::new(Exit::Failed, format!("{}: {error}", to.display())))
 }
 
 /// Makes `name` the current context, which commands use when `--context` is not given.

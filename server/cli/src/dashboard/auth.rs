@@ -4,11 +4,13 @@
 use axum::extract::{Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
+use futures_util::future::BoxFuture;
 use http::{Extensions, HeaderMap, HeaderValue, Method, StatusCode, header};
 use tokio_util::sync::CancellationToken;
 
 use super::actions::Actions;
 use super::cache::FleetCache;
+use crate::login::code_flow::CodeVerifier;
 
 /// The Content Security Policy, which restricts scripts, styles, connections and forms to the
 /// page's own origin.
@@ -78,10 +80,38 @@ pub enum SignInError {
     TooMany,
 }
 
+/// Signs browsers in through OpenID Connect issuers. Errors are messages for the user.
+pub trait SingleSignOn: Sync {
+    /// Returns the names of the issuers through which people sign in.
+    fn issuers(&self) -> Vec<String>;
+
+    /// Starts the authorisation code flow, and returns the URL of the issuer's page.
+    fn start(
+        &self,
+        issuer: String,
+        verifier: &CodeVerifier,
+        request: &Extensions,
+    ) -> BoxFuture<'_, Result<String, String>>;
+
+    /// Exchanges an authorisation code for a user with the key of `csr`, and returns its session cookie.
+    fn finish(
+        &self,
+        issuer: String,
+        code: (String, CodeVerifier),
+        csr: Vec<u8>,
+        request: &Extensions,
+    ) -> BoxFuture<'_, Result<String, String>>;
+}
+
 /// Authenticates the browser sessions of a web dashboard.
 pub trait Authenticator: Clone + Send + Sync + 'static {
     /// Returns the dashboard's origin and cookie settings.
     fn site(&self) -> &Site;
+
+    /// Returns the single sign-on of a dashboard that a server hosts.
+    fn single_sign_on(&self) -> Option<&dyn SingleSignOn> {
+        None
+    }
 
     /// Exchanges a one-time code for a session cookie. `request` holds the request's extensions.
     ///
@@ -105,9 +135,7 @@ impl Site {
 
     /// Returns the value of a request's session cookie.
     pub fn cookie_of<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
-        let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-        let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
-        pairs.find(|(name, _)| *name == self.cookie).map(|(_, value)| value)
+        cookie(headers, &self.cookie)
     }
 
     /// Checks that the request's `Host` header is accepted. For methods other than GET, also checks
@@ -122,6 +150,13 @@ impl Site {
     }
 }
 
+/// Returns the value of the request's cookie `wanted`.
+pub(super) fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
+    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    let mut pairs = cookies.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
+    pairs.find(|(name, _)| *name == wanted).map(|(_, value)| value)
+}
+
 /// Passes signed-in requests through and redirects the others to the sign-in page. Adds security
 /// headers and disables caching.
 pub(super) async fn check<G: Authenticator>(
@@ -130,7 +165,8 @@ pub(super) async fn check<G: Authenticator>(
     next: Next,
 ) -> Response {
     let site = authenticator.site();
-    let is_open = ["/sign-in", "/page.css"].contains(&request.uri().path());
+    let is_open =
+        ["/sign-in", "/page.css"].contains(&request.uri().path()) || request.uri().path().starts_with("/sign-in/");
     let viewer = site.cookie_of(request.headers()).and_then(|cookie| authenticator.viewer(cookie));
     let mut answer = if !site.is_same_origin(&request) {
         (StatusCode::FORBIDDEN, "cross-origin request rejected\n").into_response()

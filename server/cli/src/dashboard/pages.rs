@@ -20,6 +20,7 @@ mod overview;
 mod parts;
 mod plans;
 mod problems;
+mod single_sign_on;
 mod tiles;
 mod time;
 
@@ -172,6 +173,8 @@ pub fn router<G: Authenticator>(authenticator: G) -> Router {
             "/sign-in",
             get(show_sign_in::<G>).post(handle_sign_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)),
         )
+        .route("/sign-in/{issuer}", get(single_sign_on::start::<G>))
+        .route("/sign-in/{issuer}/callback", get(single_sign_on::finish::<G>))
         .route("/sign-out", post(handle_sign_out::<G>))
         .route("/page.js", get(async || asset("text/javascript", include_str!("assets/page.js"))))
         .route("/page.css", get(async || asset("text/css", include_str!("assets/page.css"))))
@@ -205,6 +208,7 @@ fn sign_in_page<G: Authenticator>(authenticator: &G, code: &str, refused: Option
             h1 { "Muster" }
             @if let Some(why) = refused { p.bad { (why.to_string()) } }
             @if code.is_empty() {
+                (single_sign_on::buttons(authenticator))
                 p { "Open the link that " code { (authenticator.site().command) } " prints. It works once: for another browser, run the command again." }
             } @else {
                 form method="post" action="/sign-in" {

@@ -141,7 +141,8 @@ pub(super) fn is_same(one: &str, other: &str) -> bool {
 fn user(context: &Context) -> User {
     let mode = std::fs::metadata(&context.key).map(|metadata| metadata.permissions().mode());
     User {
-        certificate_end: renewal::certificate_expiry(context),
+        // A sign-in always expires soon.
+        certificate_end: renewal::certificate_expiry(context).filter(|_| !context.is_signed_in()),
         key: context.key.clone(),
         key_is_open: mode.is_ok_and(|mode| mode & 0o077 != 0),
     }

@@ -21,10 +21,7 @@ pub struct KubeconfigArgs {
     /// Lifetime of each certificate, from 5s to 1h [default: 1h]
     #[arg(long, value_parser = values::duration, value_name = "DURATION")]
     pub ttl: Option<Duration>,
-    /// Recreate the ClusterRoleBindings for Muster users if they were deleted
-    #[arg(long)]
-    pub restore_bindings: bool,
     /// Print a certificate and key as an ExecCredential (used by kubectl)
-    #[arg(long, requires = "name", conflicts_with_all = ["print", "address", "restore_bindings"])]
+    #[arg(long, requires = "name", conflicts_with_all = ["print", "address"])]
     pub credential: bool,
 }

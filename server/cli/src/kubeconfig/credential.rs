@@ -10,16 +10,14 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use muster_common::files;
-use muster_proto::admin::v1::{
-    ClusterCertificate, IssueClusterCertificateRequest, issue_cluster_certificate_request::Bindings,
-};
+use muster_proto::admin::v1::{ClusterCertificate, IssueClusterCertificateRequest};
 use rcgen::KeyPair;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use zeroize::{Zeroize as _, Zeroizing};
 
 use crate::client::{Session, renewal};
-use crate::console::{Console, span};
+use crate::console::{Console, plain, span};
 use crate::context::Context;
 use crate::exit::{Exit, Failure};
 
@@ -91,19 +89,23 @@ impl Source<'_> {
             // Another kubectl process renewed it while this one waited for the lock.
             Some(cached) if cached.is_fresh(now_s()) => cached,
             Some(old) => self.renew_or_keep(old, console).await,
-            None => self.fetch(Bindings::Unspecified).await.map_err(without_certificate)?.0,
+            None => {
+                let (cached, issued) = self.fetch().await.map_err(without_certificate)?;
+                warn_unless_bound(&issued, console);
+                cached
+            }
         };
         console.data(&cached.exec_credential())
     }
 
     /// Fetches a new certificate and caches it.
-    pub(super) async fn renew(&self, bindings: Bindings) -> Result<ClusterCertificate, Failure> {
+    pub(super) async fn renew(&self) -> Result<ClusterCertificate, Failure> {
         let _lock = self.lock();
-        Ok(self.fetch(bindings).await?.1)
+        Ok(self.fetch().await?.1)
     }
 
     async fn renew_or_keep(&self, mut old: CachedCredential, console: &mut Console) -> CachedCredential {
-        let why = match tokio::time::timeout(RENEWAL_TIMEOUT, self.fetch(Bindings::Unspecified)).await {
+        let why = match tokio::time::timeout(RENEWAL_TIMEOUT, self.fetch()).await {
             Ok(Ok((new, _))) => return new,
             Ok(Err(failure)) => failure.message,
             Err(_) => "no server responded in time".to_owned(),
@@ -115,14 +117,13 @@ impl Source<'_> {
         old
     }
 
-    async fn fetch(&self, bindings: Bindings) -> Result<(CachedCredential, ClusterCertificate), Failure> {
+    async fn fetch(&self) -> Result<(CachedCredential, ClusterCertificate), Failure> {
         let failed = |error: rcgen::Error| Failure::new(Exit::Failed, format!("cannot generate a key: {error}"));
         let pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(failed)?;
         let request = IssueClusterCertificateRequest {
             cluster: self.cluster.to_owned(),
             csr_der: renewal::csr_for_key(&pair).map_err(failed)?,
             ttl_seconds: self.ttl_s(),
-            bindings: bindings.into(),
         };
         let issued = self
             .session
@@ -191,9 +192,17 @@ fn without_certificate(mut failure: Failure) -> Failure {
     failure.message = format!("muster could not get a certificate for kubectl: {}", failure.message);
     let next = match failure.exit {
         Exit::Conflict => "if the cluster was recreated: muster kubeconfig",
+        Exit::NotAllowed if failure.reason.as_deref() == Some("SignInEnded") => "muster login",
         Exit::NotAllowed => "ask an administrator of the fleet",
         _ => "muster doctor; without the fleet, /etc/kubernetes/admin.conf of a control plane still works",
     };
     // Replace the default hint, which refers to options that cannot be passed through kubectl.
     failure.with_next(next)
+}
+
+/// Warns if the cluster may not have granted the certificate its role.
+pub(super) fn warn_unless_bound(issued: &ClusterCertificate, console: &mut Console) {
+    if !issued.bindings_problem.is_empty() {
+        console.warn(&format!("warning: kubectl may say Forbidden, because {}", plain(&issued.bindings_problem)));
+    }
 }

@@ -81,6 +81,9 @@ impl_mutating_request!(
     TakeRaftSnapshotRequest,
     RotateDataKeyRequest,
     RenewUserRequest,
+    SignOutRequest,
+    ApplyIssuerRequest,
+    DeleteIssuerRequest,
     AddUserRequest,
     RevokeUserRequest,
     AddArtifactRequest,
@@ -162,7 +165,9 @@ fn charge<T>(server: &Server, request: &Request<T>, budget: &RateLimiter, what: 
         return Ok(());
     }
     let name = caller::user(request)?.name;
-    budget.take(&name, std::time::Instant::now()).map_err(|wait| {
+    // Signing in again must not refill the budget.
+    let principal = server.store.read(|state| state.principal_of(&name));
+    budget.take(&principal, std::time::Instant::now()).map_err(|wait| {
         let message = format!("user {name} has requested too many {what}: retry in {} s", wait.as_secs() + 1);
         status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")
     })

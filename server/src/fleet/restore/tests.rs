@@ -81,6 +81,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
             SecretName::FleetKey(_)
             | SecretName::Addon(..)
             | SecretName::Bmc(..)
+            | SecretName::OidcClient(_)
             | SecretName::StandbyKey(..)
             | SecretName::ManagedFiles(..)
             | SecretName::SnapshotFiles(..)

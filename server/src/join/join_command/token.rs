@@ -19,6 +19,27 @@ use crate::{
 /// including the signature in `cluster-info`, but longer with a busy API server.
 const TOKEN_READY_TIMEOUT: Duration = Duration::from_secs(25);
 
+/// The lifetime of a join command, which must not outlast its user.
+#[derive(Clone, Copy)]
+pub(super) struct Lifetime {
+    /// The lifetime of a new token, in milliseconds.
+    ttl_ms: u64,
+    /// The longest remaining lifetime of a token that may be reused, in milliseconds.
+    max_ms: u64,
+}
+
+impl Lifetime {
+    /// Limits `ttl_ms` to the remaining access of `caller`, a SPIFFE ID.
+    pub(super) fn for_caller(server: &Server, caller: &str, ttl_ms: u64) -> Self {
+        let remaining_ms = server.remaining_access_ms(caller).unwrap_or(u64::MAX);
+        // A token's lifetime starts when the leader creates it, and a retry must find it.
+        Self {
+            ttl_ms: ttl_ms.min(remaining_ms),
+            max_ms: remaining_ms.saturating_add(TOKEN_READY_TIMEOUT.as_secs() * 1000),
+        }
+    }
+}
+
 /// Returns the IDs of the bootstrap tokens that were issued in join commands for the node named in
 /// `purpose`. Omits tokens that are deleted or being deleted.
 pub(super) fn tokens_for_same_node(server: &Server, cluster: &ClusterId, purpose: &Purpose) -> Vec<TokenId> {
@@ -34,12 +55,13 @@ pub(super) async fn ensure_live_token(
     server: &Server,
     cluster: &Cluster,
     purpose: Purpose,
-    ttl_ms: u64,
+    lifetime: Lifetime,
 ) -> Result<TokenId, OperationError> {
     // Reuse a recent token, because the join command printed earlier may already be in use.
-    let until_ms = server.store.now_ms().saturating_add(ttl_ms / 2);
+    let (Lifetime { ttl_ms, max_ms }, now_ms) = (lifetime, server.store.now_ms());
+    let expiry = now_ms.saturating_add(ttl_ms / 2)..=now_ms.saturating_add(max_ms);
     let is_for_control_plane = purpose.join_command_role() == Some(Role::ControlPlane);
-    let is_known = |token: &Record| token.state == BootstrapTokenState::Present && token.expires_ms >= until_ms;
+    let is_known = |token: &Record| token.state == BootstrapTokenState::Present && expiry.contains(&token.expires_ms);
     if let Some(token) = unused(server, &cluster.id, &purpose, is_known) {
         if is_for_control_plane {
             certificates(server, cluster).await?;
@@ -68,10 +90,11 @@ pub(super) async fn ensure_pending_token(
     server: &Server,
     cluster: &ClusterId,
     purpose: Purpose,
-    ttl_ms: u64,
+    lifetime: Lifetime,
 ) -> Result<TokenId, OperationError> {
+    let Lifetime { ttl_ms, max_ms } = lifetime;
     match unused(server, cluster, &purpose, |token| {
-        token.state == BootstrapTokenState::Minted && token.ttl_ms >= ttl_ms
+        token.state == BootstrapTokenState::Minted && (ttl_ms..=max_ms).contains(&token.ttl_ms)
     }) {
         Some(token) => Ok(token),
         None => mint_token::run(server, cluster, purpose, ttl_ms).await,

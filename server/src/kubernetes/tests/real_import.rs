@@ -16,10 +16,7 @@ use super::{
     fixture::{World, pkcs10, pki_of, until},
     real::{Lab, lab_at},
 };
-use crate::{
-    clusters::set_credentials,
-    kubernetes::{bind_users, survey},
-};
+use crate::{clusters::set_credentials, kubernetes::survey};
 use muster_kubeadm::controller_rbac;
 
 const PORT: u16 = 17_463;
@@ -49,13 +46,6 @@ fn limited(lab: &Lab) -> String {
     lab.kubectl(None, &args, &Value::Null).unwrap()["status"]["token"].as_str().unwrap().to_owned()
 }
 
-/// Checks that the leader applies the role bindings for Muster users.
-async fn check_bindings(world: &World, lab: &Lab) {
-    let cluster = || world.state(|state| state.clusters[&ClusterId::from(CLUSTER)].clone());
-    bind_users(&world.server, &cluster()).await.unwrap();
-    assert!(cluster().users_bound && own_bindings(lab).contains(&"muster:users:view".to_owned()));
-}
-
 /// Checks that the survey matches the real cluster and its PKI, and returns the cluster's kubeadm
 /// configuration.
 async fn check_survey(kubeconfig: &Kubeconfig, lab: &Lab) -> ClusterConfiguration {
@@ -81,7 +71,7 @@ async fn real_cluster_is_imported_with_kubeadm_kubeconfig() {
     let world = World::imported(&pki_of(&lab.home().join("pki")), &kubeconfig, "").await;
     world.until_condition(LinkCondition::Connected).await;
     assert_eq!(own_bindings(&lab).len(), 9, "{:?}", own_bindings(&lab));
-    Box::pin(check_bindings(&world, &lab)).await;
+
     let (id, token) = world.worker("machine-w1", "w1").await;
     world.joins(&id, &token).await;
     lab.post(&world.full_token(&token), "own", &pkcs10("system:node:w1", "system:nodes")).unwrap();

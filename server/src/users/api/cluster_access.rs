@@ -1,15 +1,10 @@
-//! Issues client certificates that give users access to a cluster's API, and creates the matching
-//! RBAC bindings.
+//! Issues client certificates that give users access to a cluster's API.
 
-use muster_kubeadm::user_rbac;
-use muster_proto::admin::v1::{
-    ClusterCertificate, IssueClusterCertificateRequest, issue_cluster_certificate_request::Bindings,
-};
-use muster_state::{
-    Digest,
-    record::{Origin, UserRole},
-};
-use tonic::{Request, Response, Status};
+use std::time::Duration;
+
+use muster_proto::admin::v1::{ClusterCertificate, IssueClusterCertificateRequest};
+use muster_state::{ClusterId, Digest, State, record::LinkCondition};
+use tonic::{Request, Response};
 
 use crate::api::admin::{
     RpcResult,
@@ -22,9 +17,14 @@ use crate::{
         wire::time::timestamp,
     },
     context::Server,
-    kubernetes,
     users::cluster_certificate::{self, ClientCertificateParams},
 };
+
+/// How long a user's first request for a cluster waits for the role binding. kubectl's credential plugin
+/// gives up after 10 s.
+const BINDING_TIMEOUT: Duration = Duration::from_secs(7);
+/// How long a later request waits. The plugin abandons a renewal after 3 s.
+const RENEWAL_BINDING_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) async fn issue(
     server: &Server,
@@ -36,40 +36,32 @@ pub(crate) async fn issue(
     let role = call::role(server, &request);
     let body = read_request(request)?;
     let cluster = Box::new(server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned())?);
-    let is_administrator = role == UserRole::Admin;
-    let bindings_requested = match body.bindings() {
-        Bindings::Unspecified => false,
-        Bindings::Once => !cluster.users_bound,
-        Bindings::Restore if is_administrator => true,
-        Bindings::Restore => {
-            return Err(Status::permission_denied("restoring the RBAC bindings requires the role admin"));
-        }
-    };
-    // Only an administrator may grant Muster's users access to an imported cluster.
-    let binds = bindings_requested && (is_administrator || cluster.origin == Origin::Created);
-    let (kubernetes_user, group) = (user_rbac::user(&user), cluster_certificate::group(role));
-    let params = ClientCertificateParams {
-        caller,
-        user,
-        user_key,
-        role,
-        csr: body.csr_der,
-        ttl_seconds: body.ttl_seconds,
-        binds,
-    };
+    let is_known =
+        server.store.read(|state| state.users.get(&user).is_some_and(|it| it.kubectl_clusters.contains(&cluster.id)));
+    let (kubernetes_user, group) = cluster_certificate::subject(server, &user, &user_key);
+    let params =
+        ClientCertificateParams { caller, user, user_key, role, csr: body.csr_der, ttl_seconds: body.ttl_seconds };
     let (certificate_pem, end_ms) = cluster_certificate::issue(server, &cluster, params).await?;
-    let bindings_problem = match (bindings_requested, binds) {
-        (_, true) => Box::pin(kubernetes::bind_users(server, &cluster)).await.err().unwrap_or_default(),
-        (true, false) => "in an imported cluster an administrator must run `muster kubeconfig` first".to_owned(),
-        (false, false) => String::new(),
-    };
+    let limit = if is_known { RENEWAL_BINDING_TIMEOUT } else { BINDING_TIMEOUT };
+    cluster_certificate::wait_for_bindings(server, &cluster.id, limit).await;
+    let bindings_problem = server.store.read(|state| bindings_problem(state, &cluster.id)).unwrap_or_default();
     Ok(Response::new(ClusterCertificate {
         certificate_pem,
         server_time: timestamp(server.store.clock_ms()),
         not_after: timestamp(end_ms),
         user: kubernetes_user,
-        group: group.name.to_owned(),
-        cluster_role: group.cluster_role.to_owned(),
+        group,
+        cluster_role: cluster_certificate::binding(role).cluster_role.to_owned(),
         bindings_problem,
     }))
+}
+
+fn bindings_problem(state: &State, id: &ClusterId) -> Option<String> {
+    let cluster = state.clusters.get(id)?;
+    if !cluster.users_bound {
+        return Some("in an imported cluster an administrator must run `muster kubeconfig` first".to_owned());
+    }
+    let down = cluster.link.as_ref().filter(|link| link.condition != LinkCondition::Connected);
+    let why = down.map_or("the leader's log has the cause", |link| &link.message);
+    (!state.are_bindings_current(id)).then(|| format!("the role bindings are not updated yet: {why}"))
 }

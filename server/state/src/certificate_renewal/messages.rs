@@ -16,9 +16,8 @@ messages! {
     cannot_issue_api_certificate() =
         "is not running, or Muster does not have its CA key, so Muster cannot issue a certificate for it";
     kind_user_with_key() = "user with this key and role";
-    with_role_bindings() = ", and the role bindings for user groups";
-    api_certificate(cluster, role, seconds, key, bindings) =
-        "a certificate for the API of cluster {cluster} ({role}, {seconds} s) for key {key}{bindings}";
+    api_certificate(cluster, role, seconds, key) =
+        "a certificate for the API of cluster {cluster} ({role}, {seconds} s) for key {key}";
     cas_already_distributed() = "its machines already have the CA certificates";
     ca_keys_mismatch() = "do not match the cluster's CA keys";
     cluster_cas_renewed(name) = "the CA certificates of cluster {name} were renewed with the same keys";

@@ -149,8 +149,8 @@ pub struct RecordApplied {
 pub enum Applied {
     /// The RBAC objects for the leader and for joining nodes.
     Rbac,
-    /// The role bindings for the groups in users' certificates.
-    UserBindings,
+    /// The role bindings of Muster's users, with the digest of those users.
+    UserBindings(crate::Digest),
 }
 
 impl RecordApplied {
@@ -164,7 +164,7 @@ impl RecordApplied {
                 let text = msg::rbac_applied(&again);
                 state.event(false, Reason::RbacInstalled, text, Some(id), None);
             }
-            Applied::UserBindings => cluster.users_bound = true,
+            Applied::UserBindings(digest) => cluster.user_bindings = Some(digest),
         }
         Ok(())
     }

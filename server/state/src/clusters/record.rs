@@ -127,8 +127,10 @@ pub struct Cluster {
     /// The number of changes to `addons`.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub addons_revision: u64,
-    /// Whether Muster has created the role bindings for users' certificates. If they are deleted,
-    /// Muster recreates them only at an administrator's request.
+    /// The digest of the users that the cluster's role bindings last named.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub user_bindings: Option<crate::Digest>,
+    /// Whether Muster manages role bindings for its users in this cluster.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub users_bound: bool,
     /// Previously used node names. A new machine is not automatically given one of these names,

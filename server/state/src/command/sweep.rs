@@ -40,6 +40,7 @@ impl Sweep {
             || state.server_tokens.values().any(|token| is_server_token_forgotten(token, now_ms))
             || state.servers.values().any(|server| is_stale_server_request(server, now_ms))
             || is_return_due(state, now_ms)
+            || state.expired_users(now_ms).next().is_some()
     }
 
     #[expect(clippy::unnecessary_wraps, reason = "all commands share one signature")]
@@ -79,6 +80,7 @@ impl Sweep {
         state.to_probe_for_room(now_ms).into_iter().for_each(|id| state.probe(id));
         cancel_expired_orders(state, now_ms);
         sweep_servers(state, now_ms);
+        state.delete_expired_users(context);
         state.prune_grants();
         readmit_returning_machines(state, now_ms);
         state.changes.push(Change::Other);

@@ -69,6 +69,8 @@ impl State {
         if old.epochs.last_key_value().is_some_and(|(last, _)| *last >= epoch) {
             return Err(RestoreError::EpochTaken(epoch));
         }
+        // Old rules could restore access that was withdrawn after the backup.
+        self.issuers.clear();
         // This excludes the fleet's own keys, which come from `new`.
         let resealed: Result<Vec<_>, _> = self
             .secrets()

@@ -38,6 +38,8 @@ pub enum SecretName {
     FileHashKey(ClusterId),
     /// The credentials for the BMC of a node name.
     Bmc(ClusterId, crate::NodeName),
+    /// The OAuth client secret of an issuer, by the issuer's name.
+    OidcClient(String),
     /// The version of a signing key that does not sign, during a CA rotation.
     StandbyKey(ClusterId, muster_cluster::ca_rotation::SigningKey),
 }
@@ -61,6 +63,7 @@ impl ToMessage for SecretName {
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
             Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
             Self::StandbyKey(cluster, key) => msg::secret_standby_key(key, cluster),
+            Self::OidcClient(name) => msg::secret_oidc_client(name),
             Self::Bmc(cluster, name) => msg::secret_bmc(name, cluster),
             Self::FileHashKey(cluster) => msg::secret_file_hash_key(&cluster),
         }
@@ -103,7 +106,10 @@ impl State {
         let tokens = self.bootstrap_tokens.values();
         let tokens =
             tokens.map(|token| (SecretName::BootstrapToken(token.cluster.clone(), token.id.clone()), &token.secret));
-        fleet.chain(clusters).chain(tokens)
+        let issuers = self.issuers.iter();
+        let issuers =
+            issuers.filter_map(|(name, it)| Some((SecretName::OidcClient(name.clone()), it.client_secret.as_ref()?)));
+        fleet.chain(clusters).chain(tokens).chain(issuers)
     }
 
     /// Rejects secrets that are encrypted with a data key that no longer exists, because they could
@@ -132,6 +138,7 @@ impl State {
             SecretName::StandbyKey(cluster, key) => {
                 Some(&mut self.clusters.get_mut(cluster)?.pki.rotation.as_mut()?.keys.get_mut(key)?.standby.private)
             }
+            SecretName::OidcClient(name) => self.issuers.get_mut(name)?.client_secret.as_mut(),
             SecretName::Bmc(cluster, name) => {
                 Some(&mut self.clusters.get_mut(cluster)?.machines.get_mut(name)?.bmc.as_mut()?.credentials)
             }

@@ -11,7 +11,7 @@ use crate::{
     command::RevokeToken,
     limits,
     message::{Message, msg},
-    record::{HOST_USER_PREFIX, User, UserRole, UserScope, host_user},
+    record::{HOST_USER_PREFIX, IssuedCredentials, OIDC_USER_PREFIX, Origin, User, UserRole, UserScope, host_user},
     state::{Change, Context},
 };
 
@@ -47,11 +47,26 @@ impl AddUser {
         let user = msg::user_with_role(&self.name, &self.role, &self.key);
         let seconds = self.expires_ms.map(|at| at.saturating_sub(state.now_ms).div_ceil(1000));
         let user = seconds.into_iter().fold(user, |user, seconds| msg::with_lifetime(&user, &seconds));
-        if self.scope.is_fleet() { user } else { msg::limited_to(&user, &Message::list(self.scope.names(state))) }
+        self.scope.qualify(state, user)
+    }
+
+    pub(crate) fn into_record(self, context: Context) -> User {
+        let Self { key, role, scope, expires_ms, .. } = self;
+        User {
+            key,
+            role,
+            scope,
+            expires_ms,
+            added_ms: context.now_ms,
+            revoked_ms: None,
+            made: IssuedCredentials::default(),
+            sign_in: None,
+            kubectl_clusters: BTreeSet::new(),
+        }
     }
 
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let Self { name, key, role, server, scope, expires_ms } = self;
+        let Self { name, key, role, server, scope, expires_ms } = self.clone();
         check_user_name(&name).map_err(|_| Refusal::invalid("name", msg::invalid_user_name(&name)))?;
         match server {
             Some(server) if name != host_user(server) => {
@@ -60,29 +75,29 @@ impl AddUser {
             None if name.starts_with(HOST_USER_PREFIX) => {
                 return Err(Refusal::invalid("name", msg::host_user_prefix_reserved()));
             }
+            None if name.starts_with(OIDC_USER_PREFIX) => {
+                return Err(Refusal::invalid("name", msg::oidc_user_prefix_reserved()));
+            }
             _ => {}
         }
         let has_limits = |user: &User| user.scope == scope && user.expires_ms == expires_ms;
         if state.role_of_user(&name, &key) == Some(role) && state.users.get(&name).is_some_and(has_limits) {
             return Ok(());
         }
-        if let Some((other, _)) = state.users.iter().find(|(_, user)| user.key == key) {
-            return Err(Refusal::invalid("key", msg::key_used_by_user(&other)));
-        }
+        state.check_unused_key(&key)?;
         let is_taken = state.users.get(&name).is_some_and(|user| user.revoked_ms.is_none());
         if is_taken && server.is_none() {
             return Err(Refusal::Exists { kind: "user".into(), name });
         }
-        if state.users.len() >= limits::USERS_MAX && !state.users.contains_key(&name) {
+        let added = state.users.values().filter(|user| user.sign_in.is_none());
+        if added.count() >= limits::USERS_MAX && !state.users.contains_key(&name) {
             return Err(Refusal::full("users", limits::USERS_MAX));
         }
         let text = msg::user_added(&name, &role, &key);
         // Keep the user's `made` record across key changes: a server host's user gets a new key at
         // each boot.
         let made = state.users.remove(&name).map(|before| before.made).unwrap_or_default();
-        state
-            .users
-            .insert(name, User { key, role, scope, expires_ms, added_ms: context.now_ms, revoked_ms: None, made });
+        state.users.insert(name, User { made, ..self.into_record(context) });
         state.event(false, Reason::UserAdded, text, None, None);
         state.changes.push(Change::Fleet);
         Ok(())
@@ -102,16 +117,13 @@ pub struct ReleaseClusterCertificate {
     pub user: String,
     /// The SHA-256 of the SPKI of the key with which the user authenticated.
     pub user_key: Digest,
-    /// The role that determines the certificate's group. The command is rejected unless the user
+    /// The role that the user gets in the cluster. The command is rejected unless the user
     /// currently has this role.
     pub role: UserRole,
     /// The SHA-256 of the SPKI of the key to certify.
     pub key: Digest,
     /// The certificate's expiry, in Unix milliseconds.
     pub not_after_ms: u64,
-    /// Whether the caller also creates the RBAC bindings for Muster's user groups in the cluster.
-    /// Recorded in the audit log.
-    pub binds: bool,
 }
 
 impl ReleaseClusterCertificate {
@@ -123,7 +135,13 @@ impl ReleaseClusterCertificate {
         if state.role_of_user(&self.user, &self.user_key) != Some(self.role) {
             return Err(Refusal::not_found(msg::kind_user_with_key(), self.user));
         }
+        let cluster = state.cluster_mut(&self.cluster)?;
+        // Only an administrator may grant Muster's users access to an imported cluster.
+        cluster.users_bound |= self.role == UserRole::Admin || cluster.origin == Origin::Created;
         if let Some(user) = state.users.get_mut(&self.user) {
+            if user.kubectl_clusters.insert(self.cluster.clone()) {
+                state.changes.push(Change::Cluster(self.cluster.clone()));
+            }
             let ends = &mut user.made.certified_until_ms;
             ends.retain(|_, end_ms| *end_ms > context.now_ms);
             let end_ms = ends.entry(self.cluster).or_default();
@@ -138,8 +156,8 @@ impl ReleaseClusterCertificate {
     pub(crate) fn describe(&self, cluster: &str, now_ms: u64) -> Message {
         let Self { role, key, .. } = self;
         let seconds = self.not_after_ms.saturating_sub(now_ms).div_ceil(1000);
-        let bindings = self.binds.then(msg::with_role_bindings);
-        msg::api_certificate(&cluster, &role, &seconds, &key, &bindings)
+
+        msg::api_certificate(&cluster, &role, &seconds, &key)
     }
 }
 
@@ -161,13 +179,16 @@ impl RenewUser {
             let problem = msg::user_key_mismatch();
             return Err(Refusal::invalid("key", problem));
         }
+        if state.users.get(&name).is_some_and(|user| user.sign_in.is_some()) {
+            return Err(Refusal::invalid("user", msg::sign_in_not_renewable()));
+        }
         state.event(false, Reason::UserRenewed, msg::user_renewed(&name, &key), None, None);
         state.changes.push(Change::Fleet);
         Ok(())
     }
 }
 
-/// Revokes a user permanently. The user's key is never accepted again.
+/// Revokes a user permanently, with all other sign-ins of the same person or pipeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeUser {
@@ -197,7 +218,8 @@ impl RevokeUser {
 
     /// Returns the users and tokens that the command revokes.
     fn revoked_by_command(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
-        let (mut users, mut tokens) = (BTreeSet::from([self.name.clone()]), BTreeSet::new());
+        let mut users: BTreeSet<String> = state.same_principal(&self.name).into_iter().map(str::to_owned).collect();
+        let mut tokens = BTreeSet::new();
         for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
             match grant {
                 Grant::User(name) => users.extend([name]),
@@ -223,6 +245,11 @@ impl State {
     /// does not expire.
     pub fn is_last_administrator(&self, name: &str) -> bool {
         self.are_last_administrators(|other| other == name)
+    }
+
+    pub(crate) fn check_unused_key(&self, key: &Digest) -> Result<(), Refusal> {
+        let holder = self.users.iter().find(|(_, user)| user.key == *key);
+        holder.map_or(Ok(()), |(name, _)| Err(Refusal::invalid("key", msg::key_used_by_user(name))))
     }
 
     fn are_last_administrators(&self, goes: impl Fn(&str) -> bool) -> bool {

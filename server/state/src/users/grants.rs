@@ -52,7 +52,12 @@ pub(crate) fn created_by_command(request: Option<&Request>, command: &Command) -
         Command::ReleaseSnapshot(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
         _ => return None,
     };
-    Some((caller.split_once("/user/")?.1.to_owned(), made))
+    Some((user_of(caller)?.to_owned(), made))
+}
+
+/// Returns the user name in a caller's SPIFFE ID.
+pub(super) fn user_of(caller: &str) -> Option<&str> {
+    Some(caller.split_once("/user/")?.1)
 }
 
 impl State {
@@ -60,10 +65,7 @@ impl State {
         // Of the tokens that come with a cluster file, only the needed ones were stored.
         new.tokens.retain(|id| self.is_token_id_taken(id));
         let Some(made) = self.users.get_mut(user).map(|user| &mut user.made) else { return };
-        made.tokens.extend(new.tokens);
-        made.users.extend(new.users);
-        made.servers.extend(new.servers);
-        made.backups = made.backups.saturating_add(new.backups);
+        made.extend(new);
     }
 
     /// Removes tokens and servers that no longer exist from their creators' records.
@@ -80,7 +82,8 @@ impl State {
     /// users that `name` added. Each is paired with its creator. The search does not descend into
     /// the user `asker`, who requested the list.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
-        let (mut seen, mut open, mut found) = (BTreeSet::from([name, asker]), vec![name], Vec::new());
+        let (mut open, mut found) = (self.same_principal(name), Vec::new());
+        let mut seen: BTreeSet<&str> = open.iter().copied().chain([asker]).collect();
         while let Some(maker) = open.pop() {
             let Some(made) = self.users.get(maker).map(|user| &user.made) else { continue };
             let added: Vec<&str> = made.users.iter().map(String::as_str).filter(|name| seen.insert(name)).collect();
@@ -101,7 +104,8 @@ impl State {
     /// expiry in Unix milliseconds)`. Also includes those of revoked users that `name` added,
     /// directly or indirectly.
     pub fn live_certificates<'a>(&'a self, name: &'a str, now_ms: u64) -> Vec<(&'a str, &'a ClusterId, u64)> {
-        let (mut seen, mut open, mut found) = (BTreeSet::from([name]), vec![name], Vec::new());
+        let (mut open, mut found) = (self.same_principal(name), Vec::new());
+        let mut seen: BTreeSet<&str> = open.iter().copied().collect();
         while let Some(holder) = open.pop() {
             let Some(user) = self.users.get(holder) else { continue };
             open.extend(user.made.users.iter().map(String::as_str).filter(|added| seen.insert(added)));
@@ -111,6 +115,14 @@ impl State {
             }
         }
         found
+    }
+
+    /// Returns `name`, and the other sign-ins of the same person or pipeline.
+    pub(super) fn same_principal<'a>(&'a self, name: &'a str) -> Vec<&'a str> {
+        match self.users.get(name).and_then(|user| user.oidc_identity()) {
+            Some(identity) => self.sign_ins_of(identity).map(|(name, _)| name.as_str()).collect(),
+            None => vec![name],
+        }
     }
 
     fn grant_of_token(&self, id: &TokenId, now_ms: u64) -> Option<Grant> {

@@ -6,11 +6,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, Digest, State, TokenId,
-    record::{ApprovalStatus, Node},
+    message::{Message, msg},
+    record::{ApprovalStatus, Node, SignInRecord},
 };
 
 /// A user's role. Each role includes the permissions of the roles before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, strum::Display, strum::EnumString,
+)]
+#[strum(serialize_all = "lowercase")]
 pub enum UserRole {
     /// A viewer can read and watch resources.
     Viewer,
@@ -60,6 +64,16 @@ impl UserScope {
         }
     }
 
+    /// Checks whether the scope includes all of `other`.
+    pub fn covers(&self, other: &Self) -> bool {
+        self.is_fleet() || (!other.is_fleet() && other.clusters().all(|id| self.includes(Some(id))))
+    }
+
+    /// Appends the clusters to the description of a role, unless the scope is the whole fleet.
+    pub(crate) fn qualify(&self, state: &State, role: Message) -> Message {
+        if self.is_fleet() { role } else { msg::limited_to(&role, &Message::list(self.names(state))) }
+    }
+
     /// Checks whether the scope includes a node or a pending machine.
     pub fn includes_node(&self, state: &State, node: &Node) -> bool {
         self.is_fleet() || self.includes(state.owner_of(node))
@@ -99,6 +113,12 @@ pub struct User {
     /// earlier key.
     #[serde(default, skip_serializing_if = "IssuedCredentials::is_empty")]
     pub made: IssuedCredentials,
+    /// The sign-in that created the user, or `None` for a user that was added.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sign_in: Option<SignInRecord>,
+    /// The clusters for which this key has received a Kubernetes certificate.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub kubectl_clusters: BTreeSet<ClusterId>,
 }
 
 /// The credentials and accounts that a user has created or received, which stay valid after the
@@ -120,6 +140,13 @@ pub struct IssuedCredentials {
 }
 
 impl IssuedCredentials {
+    pub(crate) fn extend(&mut self, other: Self) {
+        self.tokens.extend(other.tokens);
+        self.users.extend(other.users);
+        self.servers.extend(other.servers);
+        self.backups = self.backups.saturating_add(other.backups);
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }

@@ -65,6 +65,8 @@ impl State {
             }
             // It succeeds only with the user's own key.
             Command::RenewUser(_) => true,
+            // The server sets its name to the caller's.
+            Command::SignOut(_) => true,
             _ => false,
         };
         require(is_allowed)

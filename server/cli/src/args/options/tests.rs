@@ -61,7 +61,7 @@ fn offline_commands_reject_client_options() {
     check("--config c.toml", false, without_config);
     check("--context lab", false, &without_context);
     check("--server https://192.0.2.1:9445", false, &without_server);
-    check("--verbose", false, &format!("{without_server}, dashboard, doctor, support"));
+    check("--verbose", false, &format!("{without_server}, dashboard, doctor, login, logout, support"));
     check("--timeout 1s", false, "serve");
 }
 
@@ -70,7 +70,8 @@ fn commands_reject_unsupported_output_options() {
     let without_console = "manual, demo, serve, server init, server join, storage force-new-cluster";
     check("--quiet", false, without_console);
     check("--no-color", false, without_console);
-    let text = without_console.replace(" server join,", "") + ", backup key, completion, dashboard, help, restore";
+    let text =
+        without_console.replace(" server join,", "") + ", backup key, completion, dashboard, help, logout, restore";
     check("--output json", false, &format!("{text}, cluster export, cluster import, cluster rbac"));
     check("--output yaml", false, &format!("{text}, audit export, cluster schema, server join"));
     let tables = "cluster list, cluster snapshot list, cluster snapshot take, cluster snapshot pin, \

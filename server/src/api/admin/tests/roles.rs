@@ -58,7 +58,9 @@ async fn changes_are_rate_limited_except_for_administrators_of_the_fleet() {
     // A time in the future, so that the budgets do not refill during the test.
     let later = std::time::Instant::now() + std::time::Duration::from_secs(3600);
     for user in ["ann", "first"] {
-        assert!((0..CHANGES_BURST).all(|_| served.server().budgets.changes.take(user, later).is_ok()));
+        assert!(
+            (0..CHANGES_BURST).all(|_| served.server().budgets.changes.take(&format!("user:{user}"), later).is_ok())
+        );
     }
     assert!(is_limited(&ann).await && !is_limited(&served.request(())).await);
     served.stop().await;

@@ -70,6 +70,7 @@ impl Scope {
                 locks(id).map(|id| (Kind::Lock, id)).chain([(Kind::Cluster, id.to_string())]).collect()
             }
             Change::Server(id) => vec![(Kind::Server, id.to_string())],
+            Change::UserGone(name) => vec![(Kind::User, name.clone())],
             Change::TokenGone(id) => vec![(Kind::Token, id.to_string())],
             Change::Cluster(_)
             | Change::InCluster(_)

@@ -108,6 +108,7 @@ impl CreateCluster {
             snapshots: crate::record::Snapshots::default(),
             etcd_data: crate::record::EtcdData::default(),
             users_bound: false,
+            user_bindings: None,
             drift: crate::record::ClusterDrift::default(),
             maintenance: crate::maintenance::record::ClusterMaintenance::default(),
             past_names: PastNames::default(),

@@ -1,0 +1,18 @@
+//! Messages about issuers and sign-ins.
+
+use crate::message::messages;
+
+messages! {
+    issuer(name) = "issuer {name}";
+    issuer_with_rules(name, url, rules) = "issuer {name} at {url}: {rules}";
+    access_rule(role, claims) = "{role} for {claims}";
+    required_claim(name, value) = "{name}={value}";
+    oidc_identity(subject, issuer) = "subject {subject:?} of issuer {issuer}";
+    issuer_changed() = "was changed during the sign-in; sign in again";
+    identity_token_reused() = "was already used; request a new one from its issuer";
+    oidc_user_prefix_reserved() = "the prefix oidc. is reserved for users who sign in";
+    sign_in_not_renewable() = "has signed in, so its certificate cannot be renewed; run `muster login`";
+    not_signed_in() = "did not sign in through an issuer; to end its access, run `muster user revoke`";
+    sign_ins_per_hour(owner) = "sign-ins of {owner} within an hour";
+    secret_oidc_client(name) = "client secret of issuer {name}";
+}
