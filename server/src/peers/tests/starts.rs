@@ -133,10 +133,14 @@ async fn peers_detect_rolled_back_log() {
     let (data_dir, backup_dir) = (fleet.directory(3), fleet.directory(33));
     copy(&data_dir, &backup_dir);
     let third = fleet.start(3).await;
+    let before = leader.consensus.status().last_log_index;
     leader.write("acknowledged").await;
-    until("the note", || (third.texts().len() == 2).then_some(())).await;
-    let acknowledged = third.consensus.status().last_log_index.unwrap();
-    until("the leader to know", || (leader.consensus.status().members[&3].lag_entries == Some(0)).then_some(())).await;
+    // The status is published after the entry is applied, so it may still describe the previous one.
+    let acknowledged = until("the leader to know", || {
+        let status = leader.consensus.status();
+        status.last_log_index.filter(|last| Some(*last) > before && status.members[&3].lag_entries == Some(0))
+    })
+    .await;
     third.stop().await;
     std::fs::remove_dir_all(&data_dir).unwrap();
     copy(&backup_dir, &data_dir);
