@@ -37,6 +37,8 @@ spec:
         - name: web
           image: TOOLS_IMAGE
           command: [sh, -c, "trap 'exit 0' TERM; hostname >/tmp/index.html; httpd -f -h /tmp & wait"]
+          # As for CoreDNS. A BestEffort Pod gets almost no CPU while a control plane starts, which would count as an outage.
+          resources: { requests: { cpu: 100m } }
 ---
 apiVersion: v1
 kind: Service

@@ -54,7 +54,7 @@ adopt_cluster() {
 # Adds a machine to the cluster file, and saves its agent's command.
 declare_node() { # NODE ROLE
   # shellcheck disable=SC2016 # for jq
-  edit_spec '.pools |= map(if .role == $role then .nodes += [{ name: $name }] | if .count then .count += 1 else . end else . end)' --arg name "$1" --arg role "$2"
+  edit_spec '.admission = "bound" | .pools |= map(del(.admission) | if .role == $role then .nodes += [{ name: $name }] | if .count then .count += 1 else . end else . end)' --arg name "$1" --arg role "$2"
   apply_file --yes >/dev/null
   new_token "$1" "$(to_json <"$WORK/cluster.yaml" | jq -r --arg role "$2" '.spec.pools[] | select(.role == $role).name')"
 }
