@@ -11780,6 +11780,13 @@ pub struct ExportAuditRequest {
     /// Export only records from this time onwards. A partial export cannot be fully verified.
     #[prost(message, optional, tag = "1")]
     pub since: ::core::option::Option<crate::Timestamp>,
+    /// If not 0, export only this many of the newest records. Such an excerpt is not signed, and cannot
+    /// be verified.
+    #[prost(uint32, tag = "2")]
+    pub last: u32,
+    /// With `last`, consider only the records before this sequence number. 0 means all.
+    #[prost(uint64, tag = "3")]
+    pub before: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditLine {

@@ -11300,9 +11300,23 @@ impl serde::Serialize for ExportAuditRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ExportAuditRequest", len)?;
         if let Some(v) = self.since.as_ref() {
             struct_ser.serialize_field("since", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("last", &self.last)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("before", ToString::to_string(&self.before).as_str())?;
         }
         struct_ser.end()
     }
@@ -11315,11 +11329,15 @@ impl<'de> serde::Deserialize<'de> for ExportAuditRequest {
     {
         const FIELDS: &[&str] = &[
             "since",
+            "last",
+            "before",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
             Since,
+            Last,
+            Before,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -11342,6 +11360,8 @@ impl<'de> serde::Deserialize<'de> for ExportAuditRequest {
                     {
                         match value {
                             "since" => Ok(GeneratedField::Since),
+                            "last" => Ok(GeneratedField::Last),
+                            "before" => Ok(GeneratedField::Before),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -11362,6 +11382,8 @@ impl<'de> serde::Deserialize<'de> for ExportAuditRequest {
                     V: serde::de::MapAccess<'de>,
             {
                 let mut since__ = None;
+                let mut last__ = None;
+                let mut before__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Since => {
@@ -11370,10 +11392,28 @@ impl<'de> serde::Deserialize<'de> for ExportAuditRequest {
                             }
                             since__ = map_.next_value()?;
                         }
+                        GeneratedField::Last => {
+                            if last__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("last"));
+                            }
+                            last__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
+                        GeneratedField::Before => {
+                            if before__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("before"));
+                            }
+                            before__ = 
+                                Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(ExportAuditRequest {
                     since: since__,
+                    last: last__.unwrap_or_default(),
+                    before: before__.unwrap_or_default(),
                 })
             }
         }

@@ -48,14 +48,14 @@ async fn read(
     session.read(lines, &mut each).await.map(drop)
 }
 
-/// Calls `each` for the records from `since` onwards, oldest first.
+/// Passes each requested record to `each`, oldest first.
 pub(crate) async fn records(
-    since: muster_proto::Timestamp,
+    request: ExportAuditRequest,
     session: &Session,
     mut each: impl FnMut(AuditRecord),
 ) -> Result<(), Failure> {
     // The final signature line does not parse as a record and is skipped.
-    read(ExportAuditRequest { since: Some(since) }, session, |line| {
+    read(request, session, |line| {
         serde_json::from_str(&line).into_iter().for_each(&mut each);
         Ok(())
     })
@@ -65,7 +65,10 @@ pub(crate) async fn records(
 async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) -> Result<(), Failure> {
     let since = args.since.time(console.now());
     let mut items: Vec<AuditRecord> = Vec::new();
-    records(since, session, |record| items.push(record)).await?;
+    records(ExportAuditRequest { since: Some(since), ..ExportAuditRequest::default() }, session, |record| {
+        items.push(record)
+    })
+    .await?;
     if !console.is_human_readable() {
         return console.document(&Document::new("AuditRecordList", &Items { items: &items }));
     }
@@ -78,7 +81,7 @@ async fn list(args: &ListAuditArgs, session: &Session, console: &mut Console) ->
 
 async fn export(session: &Session, console: &mut Console) -> Result<(), Failure> {
     let mut block = String::new();
-    read(ExportAuditRequest { since: None }, session, |line| {
+    read(ExportAuditRequest::default(), session, |line| {
         // An empty last block would be printed as an empty line after the signature.
         if block.len() >= BLOCK_BYTES {
             console.data(&std::mem::take(&mut block))?;

@@ -112,3 +112,23 @@ fn error_explains_when_the_dashboard_is_disabled_or_its_tls_key_is_missing() -> 
     );
     Ok(())
 }
+
+#[test]
+#[ignore = "e2e: slow"]
+fn audit_pages_show_each_record_once() -> Result<()> {
+    let (mut server, ca) = (Server::prepared("info")?, WebCa::new()?);
+    server.enable_dashboard(&ca)?;
+    server.start()?;
+    server.wait_ready()?;
+    (0..60).try_for_each(|_| server.done(&["user", "renew"]).map(drop))?;
+    let (mut browser, _, code) = server.link(&ca, &server.user_config())?;
+    browser.post("/sign-in", &[("code", &code)])?;
+    let newer = browser.get("/audit")?.body;
+    let before: String =
+        newer.split_once("before=").context("no link")?.1.chars().take_while(char::is_ascii_digit).collect();
+    let older = browser.get(&format!("/audit?before={before}"))?.body;
+    assert_eq!([&newer, &older].map(|page| page.matches("RenewUser").count()), [50, 10]);
+    ensure!(older.contains("CreateFleet") && !older.contains("Older records"), "{older}");
+    ensure!(browser.get("/audit?q=createfleet")?.body.contains("CreateFleet"));
+    Ok(())
+}

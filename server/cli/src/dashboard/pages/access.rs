@@ -46,7 +46,7 @@ fn forms(records: &Records) -> Markup {
             label { "Pool" (parts::select("pool", &pools(records))) }
             label { "Machines" input type="number" name="uses" value="1" min="1" max="100000" required; }
             button { "Create token" }
-            span.quiet { "for machines with Muster's agent; valid for a day" }
+            span.quiet { "for machines with Muster's agent; valid for up to a day" }
         }
         form.row.card method="post" action="/join-line" {
             label { "Cluster" (parts::select("cluster", &clusters(records))) }

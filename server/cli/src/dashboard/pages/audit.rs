@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use axum::extract::Query;
 use maud::{Markup, html};
+use muster_proto::admin::v1::ExportAuditRequest;
 use muster_secrets::audit::AuditRecord;
 use serde::{Deserialize, Serialize};
 
@@ -47,7 +48,9 @@ async fn read(query: &AuditQuery, session: &Session) -> Result<VecDeque<AuditRec
             newest.push_front(it);
         }
     };
-    crate::audit::records(since, session, keep).await?;
+    // Only a search has to read the whole period.
+    let last = if words.trim().is_empty() { ROWS as u32 + 1 } else { 0 };
+    crate::audit::records(ExportAuditRequest { since: Some(since), last, before: query.before }, session, keep).await?;
     Ok(newest)
 }
 
