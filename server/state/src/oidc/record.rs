@@ -66,7 +66,7 @@ pub struct OidcIdentity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignInRecord {
-    /// Who signed in.
+    /// The issuer and subject of the token.
     pub identity: OidcIdentity,
     /// The SHA-256 of the signed part of the token.
     pub token: Digest,
