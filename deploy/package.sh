@@ -4,15 +4,22 @@ set -euo pipefail
 
 usage() {
   cat <<'END'
-Usage: deploy/package.sh [--out DIR] [--from-binaries DIR]
+Usage: deploy/package.sh [--out DIR] [--release | --from-binaries DIR]
 
-Build static release binaries and package them as deb, rpm, container image and tar archive,
-with a CycloneDX bill of materials and SHA256SUMS. Requires dpkg-deb, rpmbuild, jq, cpio and git.
+Build static binaries for this host and package them as deb, rpm, container image and tar archive,
+with a CycloneDX bill of materials and SHA256SUMS. Requires Debian or Ubuntu, rpmbuild, jq, cpio and git.
 
   --out DIR            Write to DIR (default: target/packages)
+  --release            Build for x86_64 and aarch64, add the OS image and the apt and dnf repositories,
+                       and sign everything. Requires root on x86_64; see docs/development/releasing.md
   --from-binaries DIR  Build nothing: package DIR/muster and DIR/muster-agent, for example from
                        target/debug, as two uncompressed debs for testing. Takes seconds, works
                        offline, and requires only dpkg-deb, cpio and strip
+
+Environment, required with --release:
+  MUSTER_RELEASE_KEYS  The minisign public keys that the agent trusts for its updates, separated by spaces
+  MUSTER_MINISIGN_KEY  The file with the secret key of one of them. It signs the agents and the checksums
+  MUSTER_OPENPGP_KEY   The fingerprint of a secret key in GnuPG's keyring. It signs the repositories and rpms
 END
 }
 fail() { echo "error: $*" >&2; exit 2; }
@@ -22,30 +29,40 @@ require() { # APT_PACKAGES TOOL...
 }
 
 top=$(cd "$(dirname "$0")/.." && pwd)
-out=$top/target/packages input=''
+out=$top/target/packages input='' release=''
 while [ $# -gt 0 ]; do
   case $1 in --out | --from-binaries) [ -n "${2:-}" ] || fail "$1 needs a value. Next: deploy/package.sh --help" ;; esac
   case $1 in
     --out) out=$(realpath -m -- "$2"); shift ;;
     --from-binaries) input=$(realpath -m -- "$2"); shift ;;
+    --release) release=yes ;;
     -h | --help) usage; exit ;;
     *) fail "unknown argument $1. Next: deploy/package.sh --help" ;;
   esac
   shift
 done
+[ -z "$release" ] || [ -z "$input" ] || fail "--release builds its own binaries. Next: omit --from-binaries"
+[ -z "${MUSTER_MINISIGN_KEY:-}" ] || MUSTER_MINISIGN_KEY=$(realpath -m -- "$MUSTER_MINISIGN_KEY")
 
 cd "$top"
 . deploy/packages/contents.sh
-version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
-machine=$(uname -m)
-case $machine in x86_64) architecture=amd64 ;; aarch64) architecture=arm64 ;; *) fail "no packages for $machine" ;; esac
+cargo_version=$(sed -n '/^\[workspace.package\]/,/^$/s/^version = "\(.*\)"/\1/p' Cargo.toml)
+# In a package, a pre-release such as 1.0.0-rc.1 needs a tilde to sort before 1.0.0.
+version=${cargo_version/-/\~}
+host=$(uname -m)
 mkdir -p "$out"
 work=$(mktemp -d); trap 'rm -rf "$work"' EXIT
 umask 022
 
+select_machine() { # MACHINE: sets the variables for packaging one architecture
+  machine=$1 BIN=$work/bin/$1 stage=$work/$1
+  case $machine in x86_64) architecture=amd64 ;; aarch64) architecture=arm64 ;; *) fail "no packages for $machine" ;; esac
+  mkdir -p "$BIN" "$stage"
+}
+
 if [ -n "$input" ]; then
   require 'dpkg cpio binutils' dpkg-deb cpio strip
-  BIN=$work/bin; mkdir "$BIN"
+  select_machine "$host"
   for program in muster muster-agent; do
     [ -x "$input/$program" ] || fail "$input/$program is missing. Next: cargo build --workspace --bins"
     strip -o "$BIN/$program" "$input/$program"
@@ -54,31 +71,44 @@ if [ -n "$input" ]; then
   version+='~dev' revision=unknown maintainer='Local build <root@localhost>' compression=none
   SOURCE_DATE_EPOCH=$(date +%s); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C GZIP_LEVEL=1
   echo 'This is a test package. Only release packages list the licences of their dependencies.' >"$work/licences.txt"
-  lay_out "$work/laid-out"
+  lay_out "$stage/laid-out"
   for package in muster muster-agent; do deb "$package"; done
   ls "$out"/muster{,-agent}_"$version-1_$architecture.deb"
   exit
 fi
 
-require 'dpkg rpm jq cpio git' dpkg-deb rpmbuild jq cpio git
+require 'binutils dpkg rpm jq cpio git' readelf dpkg-deb rpmbuild jq cpio git
 . deploy/packages/static.sh
+. deploy/packages/dependencies.sh
+. deploy/packages/release.sh
 revision=$(git rev-parse HEAD) maintainer=$(git log -1 --format='%cn <%ce>') compression=xz
-changed=$(git diff --quiet HEAD || echo .changed)
+changed=$(git diff --quiet HEAD || echo .changed) tag=$(git tag --points-at HEAD 'v[0-9]*')
+[ "${tag:-v$cargo_version}" = "v$cargo_version" ] || fail "the commit is tagged $tag, but Cargo.toml has version $cargo_version. Next: correct one of them"
 # Sorts before the release, and after every commit before it.
-[ "$(git tag --points-at HEAD "v$version")$changed" = "v$version" ] || version+="~git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${revision:0:10}$changed"
+[ "$tag$changed" = "v$cargo_version" ] || version+="~git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${revision:0:10}$changed"
 
-BIN=${CARGO_TARGET_DIR:-target}/packaged; mkdir -p "$BIN"
-build_static muster release "$BIN"
-build_static muster-agent agent "$BIN"
-for program in muster muster-agent; do
-  if ldd "$BIN/$program" 2>/dev/null | grep -q '=>'; then fail "$BIN/$program is not static"; fi
+machines=("$host")
+# The build takes long, so whatever else can fail comes first.
+if [ -n "$release" ]; then machines=(x86_64 aarch64); check_release_inputs; fi
+list_dependencies
+[ -z "$release" ] || os_image
+
+for machine in "${machines[@]}"; do
+  select_machine "$machine"
+  build_static muster release "$BIN" "$machine"
+  build_static muster-agent agent "$BIN" "$machine"
+  [[ $(readelf --dynamic "$BIN"/*) != *NEEDED* ]] || fail "the $machine binaries are not static. Next: remove your own linker settings"
 done
-
-inside
-lay_out "$work/laid-out"
-find "$work/laid-out" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
-for package in muster muster-agent; do deb "$package"; done
-rpms
-archive
-image
-(cd "$out" && rm -f SHA256SUMS && sha256sum -- *"$version"* >SHA256SUMS && cat SHA256SUMS)
+# A second loop, because each server package has the agents of all architectures.
+for machine in "${machines[@]}"; do
+  select_machine "$machine"
+  lay_out "$stage/laid-out"
+  find "$stage/laid-out" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+  for package in muster muster-agent; do deb "$package"; done
+  rpms
+  archive
+  image
+done
+cp "$sbom" "$out/"
+if [ -n "$release" ]; then finish_release; else (cd "$out" && sha256sum -- *"$version"* >SHA256SUMS); fi
+cat "$out/SHA256SUMS"

@@ -29,5 +29,19 @@ install_packages() { # PACKAGE…
   DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=600 install --no-install-recommends "${missing[@]}" >/dev/null
 }
 
+# Exports a new keyring, and its key as MUSTER_OPENPGP_KEY. Call it in a subshell, whose end deletes both.
+use_throwaway_openpgp_key() {
+  GNUPGHOME=$(mktemp -d)
+  export GNUPGHOME MUSTER_OPENPGP_KEY=throwaway
+  trap 'gpgconf --kill all; rm -rf "$GNUPGHOME"' EXIT
+  gpg --quiet --batch --passphrase '' --quick-generate-key throwaway rsa2048 sign never
+}
+
+# Prints the commands in the code blocks below a heading of a page. Fails if there are none. Needs TOP, the repository's root.
+commands_in() { # PAGE HEADING
+  awk -v heading="$2" '/^ *```/ { code = !code; next } !code && sub(/^#+ /, "") { inside = $0 == heading } inside && code { sub(/^ +/, ""); print }' \
+    "$TOP/$1" | grep . || die "$1 has no commands below '$2'"
+}
+
 # Asks the fleet through the caller's function `muster`.
 has_three_voters() { [ "$(muster server list -o json | jq '[.items[] | select(.state == "Leader" or .state == "Follower")] | length')" = 3 ]; }

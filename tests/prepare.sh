@@ -11,11 +11,13 @@
 #   qemu           QEMU, and the tools that build its images
 #   boot-files     a Debian image, and the boot files with a release build of the agent
 #   packages       the release packages, in target/packages-under-test
+#   release-tools  the Debian packages that build and check a release
+#   release        a whole release, signed with throwaway keys, in target/release-under-test
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=tests/common.sh
 . "$HERE/common.sh"
-NEEDS=(lab-tools tools bmc browser oidc fuzz qemu boot-files packages)
+NEEDS=(lab-tools tools bmc browser oidc fuzz qemu boot-files packages release-tools release)
 
 prepare_lab-tools() { install_packages age gpg gpg-agent nftables openssh-client python3-cryptography python3-venv swtpm; }
 
@@ -68,6 +70,33 @@ prepare_packages() {
   rm -rf target/packages-under-test
   deploy/package.sh --out target/packages-under-test
 }
+
+prepare_release-tools() {
+  install_packages binutils cpio createrepo-c dosfstools e2fsprogs fdisk gcc-aarch64-linux-gnu git gpg gpg-agent iproute2 jq libc6-dev-arm64-cross \
+    minisign mmdebstrap mtools qemu-user reprepro rpm skopeo zstd
+}
+
+prepare_release() (
+  local name keys=$PWD/target/throwaway-keys
+  prepare_release-tools
+  # The toolchain is linked or installed as target/release-rust, where reproducible.sh finds it again.
+  if [ ! -e target/release-rust/bin/rustc ]; then
+    if [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ]; then
+      ln -sfn "$(rustc --print sysroot)" target/release-rust
+    else
+      command -v micromamba >/dev/null || die "Rust cannot build for aarch64; run: rustup target add aarch64-unknown-linux-gnu"
+      micromamba create --yes --quiet --no-deps --prefix "$PWD/target/release-rust" --channel conda-forge \
+        rust{,-std-{x86_64,aarch64}-unknown-linux-gnu}=1.94.0
+    fi
+  fi
+  # These keys are kept, because new ones would rebuild the agents. There are two, as during a rotation.
+  mkdir -p "$keys"
+  for name in current next; do [ -e "$keys/$name.key" ] || minisign -GW -p "$keys/$name.pub" -s "$keys/$name.key" >/dev/null; done
+  use_throwaway_openpgp_key
+  rm -rf target/release-under-test
+  PATH=$PWD/target/release-rust/bin:$PATH MUSTER_RELEASE_KEYS=$(tail -qn 1 "$keys"/*.pub | xargs) MUSTER_MINISIGN_KEY=$keys/current.key \
+    deploy/package.sh --release --out target/release-under-test
+)
 
 command -v apt-get >/dev/null || die "this needs Debian: apt-get is missing"
 cd "$HERE/.."

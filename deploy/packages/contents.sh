@@ -5,11 +5,12 @@ put() { # MODE FILE PATH: installs a file under $root
   install -D -m "$1" "$2" "$root/$3"
 }
 unit() { put 644 "deploy/systemd/$1" "usr/lib/systemd/system/$1"; }
+native() { "$work/bin/$host/$1" "${@:2}"; } # PROGRAM ARGUMENT…: runs the build for this host
 completions() { # PROGRAM
   mkdir -p "$root"/usr/share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}
-  "$BIN/$1" completion bash >"$root/usr/share/bash-completion/completions/$1"
-  "$BIN/$1" completion zsh >"$root/usr/share/zsh/site-functions/_$1"
-  "$BIN/$1" completion fish >"$root/usr/share/fish/vendor_completions.d/$1.fish"
+  native "$1" completion bash >"$root/usr/share/bash-completion/completions/$1"
+  native "$1" completion zsh >"$root/usr/share/zsh/site-functions/_$1"
+  native "$1" completion fish >"$root/usr/share/fish/vendor_completions.d/$1.fish"
 }
 documents() { # PROGRAM: installs the documentation that every package includes
   local directory=$root/usr/share/doc/$1
@@ -20,23 +21,27 @@ documents() { # PROGRAM: installs the documentation that every package includes
 }
 
 lay_out() { # FOLDER: stages the file trees of both packages
-  local root=$1/muster manual=$work/manual
-  "$BIN/muster" manual "$manual"
+  local root=$1/muster manual=$stage/manual file page
+  native muster manual "$manual"
   put 755 "$BIN/muster" usr/bin/muster
   put 755 deploy/systemd/muster-on-disk usr/sbin/muster-on-disk
   unit muster.service
   put 644 deploy/sysusers/muster.conf usr/lib/sysusers.d/muster.conf
   put 644 deploy/config/server.toml etc/muster/server.toml
   put 644 deploy/packages/needrestart.conf etc/needrestart/conf.d/muster.conf
-  deploy/boot/build.sh "$root/usr/lib/muster/boot" "$BIN/muster-agent"
+  deploy/boot/build.sh "$root/usr/lib/muster/boot" "$work"/bin/*/muster-agent
+  find deploy/image -type f | while read -r file; do
+    put "$([ -x "$file" ] && echo 755 || echo 644)" "$file" "usr/share/muster/$file"
+  done
   completions muster
   documents muster
-  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*} docs/{*.md,*.png,*/*.md} examples/{*.*,*/*.*,*/*/*}; do
+  for page in README.md SECURITY.md deploy/{README.md,prometheus/*,grafana/*,kubernetes/*/*,ansible/*.yml,ansible/roles/*/*/*} \
+    docs/{*.md,*.png,*/*.md} examples/{*.*,*/*.*,*/*/*}; do
     put 644 "$page" "usr/share/doc/muster/$page"
   done
   chmod 755 "$root"/usr/share/doc/muster/examples/{client.py,pipeline.sh}
   for page in proto/muster/*/v1/*.proto; do put 644 "$page" "usr/share/muster/$page"; done
-  "$BIN/muster" cluster schema >"$root/usr/share/muster/cluster.schema.json"
+  native muster cluster schema >"$root/usr/share/muster/cluster.schema.json"
   mkdir -p "$root"/usr/share/man/man{1,8}
   for page in "$manual"/*; do
     case ${page##*/} in muster-agent*) ;; *) gzip -9n <"$page" >"$root/usr/share/man/man1/${page##*/}.gz" ;; esac
@@ -56,25 +61,9 @@ lay_out() { # FOLDER: stages the file trees of both packages
   for page in "$manual"/muster-agent*; do gzip -9n <"$page" >"$root/usr/share/man/man1/${page##*/}.gz"; done
 }
 
-inside() { # lists linked dependencies: CycloneDX in $sbom, licence texts in $work/licences.txt
-  sbom=$work/muster-$version.cdx.json
-  local used=$work/used metadata=$work/metadata
-  cargo tree --locked --target "$target" -p muster-server -p muster-agent -e normal,no-proc-macro --prefix none --format '{p}' |
-    awk 'NF && !/muster-/ {sub(/^v/, "", $2); print $1 "@" $2}' | sort -u >"$used"
-  cargo metadata --locked --format-version 1 >"$metadata"
-  # The C library is linked in, too.
-  jq -S --rawfile used "$used" --arg version "$version" --arg revision "$revision" --arg glibc "$(ldd --version | sed -n '1s/.* //p')" \
-    --arg date "$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)" -f deploy/packages/inside.jq "$metadata" >"$sbom"
-  jq -r --rawfile used "$used" '($used | split("\n")) as $used | .packages[] | select("\(.name)@\(.version)" | IN($used[])) |
-    [.name, .version, .license, (.manifest_path | rtrimstr("/Cargo.toml"))] | @tsv' "$metadata" | sort | while IFS=$'\t' read -r name crate licence directory; do
-    printf '\n==== %s %s: %s\n' "$name" "$crate" "$licence"
-    find "$directory" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | sort | xargs -r -d '\n' cat
-  done >"$work/licences.txt"
-}
-
 deb() { # PACKAGE
-  local root=$work/deb-$1 name
-  cp -a "$work/laid-out/$1" "$root"
+  local root=$stage/deb-$1 name
+  cp -a "$stage/laid-out/$1" "$root"
   mkdir -p "$root/DEBIAN" "$root/usr/share/lintian/overrides"
   [ ! -e "$root/usr/share/zsh" ] || mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
   install -m 644 "deploy/packages/deb/$1/lintian" "$root/usr/share/lintian/overrides/$1"
@@ -93,13 +82,14 @@ rpms() {
   local package
   for package in muster muster-agent; do
     # Only here: a deb refers to the copy in /usr/share/common-licenses.
-    install -D -m 644 LICENSE "$work/laid-out/$package/usr/share/licenses/$package/LICENSE"
+    install -D -m 644 LICENSE "$stage/laid-out/$package/usr/share/licenses/$package/LICENSE"
     # List the package's own directories too, because rpm removes only those that it owns.
-    (cd "$work/laid-out/$package" && find . -type d -path '*/muster*' -printf '%%dir /%P\n' -o -type f -printf '/%P\n' | sort |
-      sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|; s|^/usr/share/licenses/|%license &|') >"$work/laid-out/$package.files"
+    (cd "$stage/laid-out/$package" && find . -type d -path '*/muster*' -printf '%%dir /%P\n' -o -type f -printf '/%P\n' | sort |
+      sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|; s|^/usr/share/licenses/|%license &|') >"$stage/laid-out/$package.files"
   done
-  rpmbuild --quiet -bb --define "_topdir $work/rpm" --define "_rpmdir $out" --define "_rpmfilename %%{name}-%%{version}-%%{release}.%%{arch}.rpm" \
-    --define "laid_out $work/laid-out" --define "muster_version $version" --define "packager_of_muster $maintainer" \
+  rpmbuild --quiet -bb --target "$machine" \
+    --define "_topdir $stage/rpm" --define "_rpmdir $out" --define "_rpmfilename %%{name}-%%{version}-%%{release}.%%{arch}.rpm" \
+    --define "laid_out $stage/laid-out" --define "muster_version $version" --define "packager_of_muster $maintainer" \
     --define "commit $revision" --define "day_of_commit $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" deploy/packages/muster.spec
 }
 
@@ -109,21 +99,20 @@ write_tar() { # FOLDER: writes a reproducible tar archive
 
 archive() { # packs the static binaries with their dependency information
   local name=muster-$version-$machine
-  mkdir -p "$work/archive/$name"
-  cp "$BIN/muster" "$BIN/muster-agent" "$sbom" "$work/licences.txt" LICENSE README.md CHANGELOG.md "$work/archive/$name/"
-  write_tar "$work/archive" | gzip -9n >"$out/$name.tar.gz"
-  cp "$sbom" "$out/"
+  mkdir -p "$stage/archive/$name"
+  cp "$BIN/muster" "$BIN/muster-agent" "$sbom" "$work/licences.txt" LICENSE README.md CHANGELOG.md "$stage/archive/$name/"
+  write_tar "$stage/archive" | gzip -9n >"$out/$name.tar.gz"
 }
 
 image() { # builds an OCI layout with a Docker manifest, for `podman load`, `docker load`, `ctr images import` and `skopeo`
-  local root=$work/image layout=$work/oci layer config manifest
+  local root=$stage/image layout=$stage/oci layer config manifest
   local own=(run/muster-user var/lib/muster var/lib/muster-seal)
   mkdir -p "$root"/{etc,tmp,usr} "${own[@]/#/$root/}" "$layout/blobs/sha256"
-  (cd "$work/laid-out/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
+  (cd "$stage/laid-out/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
   install -D -m 644 -t "$root/usr/share/doc/muster" LICENSE "$work/licences.txt"
   echo 'muster:x:65532:65532:Muster server:/run/muster-user:/' >"$root/etc/passwd"
   blob() { # stores standard input as a blob and prints its descriptor
-    local file; file=$(mktemp "$work/blob-XXXXXX"); cat >"$file"
+    local file; file=$(mktemp "$stage/blob-XXXXXX"); cat >"$file"
     local digest size; digest=$(sha256sum "$file" | cut -d' ' -f1); size=$(stat -c %s "$file")
     mv "$file" "$layout/blobs/sha256/$digest"; chmod 644 "$layout/blobs/sha256/$digest"
     jq -cn --arg type "$1" --arg digest "sha256:$digest" --argjson size "$size" '{mediaType: $type, digest: $digest, size: $size}'
@@ -131,12 +120,12 @@ image() { # builds an OCI layout with a Docker manifest, for `podman load`, `doc
   chmod 1777 "$root/tmp"
   # 65532 is an unprivileged user that owns the server's writable directories.
   tar -C "$root" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --format=gnu "${own[@]/#/--exclude=./}" \
-    -cf "$work/layer.tar" .
-  tar -C "$root" --sort=name --owner=65532 --group=65532 --numeric-owner --mode=0700 --mtime="@$SOURCE_DATE_EPOCH" --format=gnu -rf "$work/layer.tar" \
+    -cf "$stage/layer.tar" .
+  tar -C "$root" --sort=name --owner=65532 --group=65532 --numeric-owner --mode=0700 --mtime="@$SOURCE_DATE_EPOCH" --format=gnu -rf "$stage/layer.tar" \
     "${own[@]/#/./}"
-  layer=$(gzip -9n <"$work/layer.tar" | blob application/vnd.oci.image.layer.v1.tar+gzip)
+  layer=$(gzip -9n <"$stage/layer.tar" | blob application/vnd.oci.image.layer.v1.tar+gzip)
   config=$(jq -cn --arg architecture "$architecture" --arg created "$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)" --arg revision "$revision" --arg version "$version" \
-    --arg layer "sha256:$(sha256sum "$work/layer.tar" | cut -d' ' -f1)" -f deploy/packages/image.jq | blob application/vnd.oci.image.config.v1+json)
+    --arg layer "sha256:$(sha256sum "$stage/layer.tar" | cut -d' ' -f1)" -f deploy/packages/image.jq | blob application/vnd.oci.image.config.v1+json)
   manifest=$(jq -cn --argjson config "$config" --argjson layer "$layer" \
     '{schemaVersion: 2, mediaType: "application/vnd.oci.image.manifest.v1+json", config: $config, layers: [$layer]}' | blob application/vnd.oci.image.manifest.v1+json)
   # Image tags cannot contain ~.

@@ -1,7 +1,10 @@
-# Converts `cargo metadata` output to a CycloneDX bill of materials.
+# Converts `cargo metadata` output to a CycloneDX bill of materials. $libraries lists what is linked in besides crates.
 def crate: {
   type: "library", "bom-ref": "pkg:cargo/\(.name)@\(.version)", name, version, purl: "pkg:cargo/\(.name)@\(.version)",
   licenses: [{expression: (.license // "NOASSERTION" | gsub(" */ *"; " OR ") | gsub(" +"; " "))}]
+};
+def library: split("\t") as [$name, $version, $licence] | {
+  type: "library", "bom-ref": "\($name)@\($version)", $name, $version, licenses: [{expression: $licence}]
 };
 ($used | split("\n")) as $used |
 {
@@ -15,7 +18,7 @@ def crate: {
   },
   components: (
     [.packages[] | select("\(.name)@\(.version)" | IN($used[])) | crate]
-    + [{type: "library", "bom-ref": "glibc", name: "glibc", version: $glibc, licenses: [{expression: "LGPL-2.1-or-later"}]}]
+    + [$libraries | rtrimstr("\n") | split("\n") | unique[] | library]
     | sort_by(.name, .version)
   )
 }

@@ -7,6 +7,8 @@ License: Apache-2.0
 Packager: %{packager_of_muster}
 Group: System Environment/Daemons
 Requires: systemd
+# The binaries are static, and the scripts are examples or belong to the OS image.
+AutoReqProv: no
 %global debug_package %{nil}
 %global __strip /bin/true
 %global __os_install_post %{nil}

@@ -1,6 +1,7 @@
 #!/bin/bash
 # adopt.sh [SECTION…]: adopts a 1.33.4 cluster that plain kubeadm created without controlPlaneEndpoint. Requires root.
 #
+# The server comes from the signed apt repository, and the commands from the adoption guide, which must include the README's.
 # The import must print a cluster file that describes the cluster, and the control plane and the worker must be adopted without a
 # restart of any container. The sections then manage the cluster:
 #
@@ -24,10 +25,15 @@ K8S_LAB=$(dirname "$0")/../../target/lab/1.33.4
 . "$HERE/upgrade/steps.sh"
 # shellcheck source=tests/lab/upgrade/configuration.sh
 . "$HERE/upgrade/configuration.sh"
-PLANES=(n1) WORKERS=(n2)
+# shellcheck source=tests/lab/guide-helpers.sh
+. "$HERE/guide-helpers.sh"
+PLANES=(n1) WORKERS=(n2) GUIDE=docs/provisioning/import-cluster.md
+
+boot() { SHARE=$([ "$1" != s1 ] || echo "$WORK") node up "$1"; }                                               # MACHINE
+follow_guide() { commands_in $GUIDE "$1" | sed 's/\bcp1\b/n1/g; s/\bw1\b/n2/g; s/\bold\b/lab/g' | type_on s1; } # HEADING
 
 create_cluster() {
-  machines n1 n2
+  for_each boot s1 n1 n2
   replace_etcd_image newer
   node exec n1 sh -c 'cat >/root/kubeadm.yaml' <<END
 apiVersion: kubeadm.k8s.io/v1beta4
@@ -48,7 +54,6 @@ END
   kubectl apply -f - <"$WORK/network-plugin.yaml" >/dev/null
   kubeadm_join n2
   check "the cluster has no controlPlaneEndpoint" "$(count controlPlaneEndpoint config_map kubeadm-config)" 0
-  serve
   wait_for_ready_nodes 2
   wait_for_observer
   kubectl wait pods --all --all-namespaces --for condition=Ready --timeout 2m >/dev/null
@@ -65,21 +70,25 @@ check_original_settings() {
 adopt() {
   local before
   before=$(containers; config_map_versions)
-  copy_credentials
-  muster cluster import lab --kubeconfig "$WORK/admin.conf" --pki "$WORK/pki" >"$WORK/imported.yaml"
+  commands_in README.md 'Adopt your kubeadm cluster' >"$WORK/readme-commands"
+  check "the guide has all of the README's commands" "$(grep -vxFf <(sed 's/^ *//' "$TOP/$GUIDE") "$WORK/readme-commands")" ""
+  allow_ssh n1 n2
+  serve_release
+  add_repository s1 apt
+  commands_in $INSTALLATION 'Install and start' | type_on s1
+  follow_guide 'Import the cluster'
+  node exec s1 cat /root/cluster.yaml >"$WORK/imported.yaml"
   cat "$WORK/imported.yaml"
   check "the printed file has the flag and the kubelet setting" \
     "$(to_json <"$WORK/imported.yaml" | jq -r '.spec.kubeadm | "\(.cluster.apiServer.extraArgs[]? | select(.name == "event-ttl").value) \(.kubelet.maxPods)"')" "3h 99"
   apply "$WORK/imported.yaml"
   check "applying it changes nothing" "$(grep -c '^cluster/lab unchanged' "$WORK/apply.txt")" 1
 
-  enrol n1 control-plane
-  enrol n2 worker
+  follow_guide 'Enrol the machines'
   check_eventually 60 "Muster proposes to adopt n1" yes describe_matches n1 'muster node adopt'
   check_eventually 60 "Muster proposes to adopt n2" yes describe_matches n2 'muster node adopt'
   check "it never proposes a reset" "$({ muster status; muster describe node n1; muster describe node n2; } 2>&1 | grep -c 'kubeadm reset')" 0
-  muster node adopt --all --cluster lab
-  muster wait cluster/lab --for control-planes=1,workers=1 --timeout 3m
+  follow_guide 'Adopt the machines'
   check_succeeds "repeating the adoption succeeds" muster node adopt n1 n2
   check_succeeds "the cluster matches the file" wait_until_ready 2m
   check_no_drift

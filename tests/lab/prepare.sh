@@ -48,8 +48,8 @@ LAB=$(realpath "$TOP/target/lab") PARTS=$HERE/prepare PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=tests/lab/prepare/rpm.sh
 . "$PARTS/rpm.sh"
 
-HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs iproute2 iptables jq mmdebstrap
-  openssl procps python3 python3-yaml skopeo)
+HOST_PACKAGES=(binutils ca-certificates cpio curl debian-archive-keyring dnsmasq-base dpkg-dev e2fsprogs gpg gpg-agent iproute2 iptables jq
+  mmdebstrap openssl procps python3 python3-yaml reprepro skopeo)
 MACHINE_PACKAGES=systemd,systemd-sysv,dbus,procps,iproute2,iptables,conntrack,ethtool,socat,curl,ca-certificates,openssl,sudo
 MACHINE_PACKAGES+=,containerd,runc,containernetworking-plugins,etcd-client,busybox-static,openssh-server,keepalived
 
@@ -283,7 +283,7 @@ MIRROR='' COMPRESSED='' RPM='' TOOL=''
 case ${1:-} in
 --mirror) MIRROR=yes; shift ;;
 --compressed) MIRROR=yes COMPRESSED=yes; shift ;;
---rpm) MIRROR=yes RPM=yes HOST_PACKAGES+=(createrepo-c gpg gpg-agent rpm); shift ;;
+--rpm) MIRROR=yes RPM=yes HOST_PACKAGES+=(createrepo-c rpm); shift ;;
 --tool) TOOL=yes; shift ;;
 esac
 [ $# -gt 0 ] || usage

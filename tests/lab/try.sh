@@ -29,37 +29,21 @@ if [ -z "${BIN:-}" ]; then
 fi
 # shellcheck source=tests/lab/lab.sh
 . "$HERE/lab.sh"
+# shellcheck source=tests/lab/guide-helpers.sh
+. "$HERE/guide-helpers.sh"
 
-# Provides what the quick start lists as prerequisites.
-boot() { # MACHINE
-  node up "$1"
-  [ "$1" = s1 ] || node exec "$1" systemctl start ssh
-}
-set_up_user() {
-  local name
-  tar -C "$WORK" -c network-plugin.yaml "$(cd "$WORK" && echo muster_*.deb)" | node exec s1 tar -C /root -x
-  node exec s1 ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
-  node exec s1 sh -c 'ssh-keyscan n1 n2 n3 >/root/.ssh/known_hosts 2>/dev/null'
-  for name in n1 n2 n3; do
-    node exec s1 cat /root/.ssh/id_ed25519.pub | node exec "$name" install -D -m 600 /dev/stdin /root/.ssh/authorized_keys
-  done
-}
-quick_start() { awk '/^## / { inside = $0 == "## Quick start" } /^```/ { code = !code; next } inside && code' "$TOP/README.md"; }
+boot() { node up "$1"; } # MACHINE
 
 section "boot the server's host s1, and the machines n1, n2 and n3"
 cd /
 for_each boot s1 n1 n2 n3
-set_up_user
+# What the quick start lists as prerequisites.
+tar -C "$WORK" -c network-plugin.yaml | node exec s1 tar -C /root -x
+allow_ssh n1 n2 n3
+serve_release
+add_repository s1 apt
 if [ -z "${1:-}" ]; then
-  mapfile -t commands < <(quick_start)
-  for command in "${commands[@]}"; do
-    printf '\nroot@s1:~# %s\n' "$command"
-    # shellcheck disable=SC2016 # for the machine's shell
-    case $command in
-    *"node approve"*) echo y | node exec s1 sh -c 'cd; script -qec "$0" /dev/null' "$command" ;;
-    *) node exec s1 env DEBIAN_FRONTEND=noninteractive timeout 10m bash -eo pipefail -c "cd; $command" </dev/null ;;
-    esac
-  done
+  commands_in README.md 'Quick start' | type_on s1
   verify_cluster 1 2
   [ ! -e "$WORK/failed" ]
 fi

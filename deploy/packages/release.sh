@@ -1,0 +1,77 @@
+# shellcheck shell=bash disable=SC2154 # deploy/package.sh sets the variables
+# release.sh: adds the OS image, the repositories and the signatures to the packages. Sourced by deploy/package.sh, and by the lab for apt_repository.
+
+sign_with_minisign() { minisign -S -s "$MUSTER_MINISIGN_KEY" -m "$1" -t "$2"; }             # FILE TRUSTED-COMMENT: writes FILE.minisig
+sign_with_openpgp() { gpg --local-user "$MUSTER_OPENPGP_KEY" --armor --detach-sign "$1"; } # FILE: writes FILE.asc
+
+check_keys() {
+  local name key is_trusted='' probe=$work/probe
+  for name in MUSTER_RELEASE_KEYS MUSTER_MINISIGN_KEY MUSTER_OPENPGP_KEY; do
+    [ -n "${!name:-}" ] || fail "$name is not set. Next: deploy/package.sh --help"
+  done
+  # The message omits the value, which could be a secret key.
+  [[ "$MUSTER_RELEASE_KEYS " =~ ^(RW[A-Za-z0-9+/]{54} )+$ ]] ||
+    fail "MUSTER_RELEASE_KEYS is not a list of minisign public keys. Next: join the second lines of the .pub files with single spaces"
+  echo probe >"$probe"
+  sign_with_minisign "$probe" probe || fail "minisign cannot sign. Next: set MUSTER_MINISIGN_KEY to the file of the secret key"
+  for key in $MUSTER_RELEASE_KEYS; do
+    if minisign -V -q -P "$key" -m "$probe" 2>/dev/null; then is_trusted=yes; fi
+  done
+  [ -n "$is_trusted" ] || fail "MUSTER_RELEASE_KEYS lacks the signing key, so these agents would refuse its next release. Next: add its public key"
+  sign_with_openpgp "$probe" || fail "gpg cannot sign. Next: set MUSTER_OPENPGP_KEY to a fingerprint from gpg --list-secret-keys"
+}
+
+check_release_inputs() {
+  require 'createrepo-c gpg gpg-agent minisign reprepro rpm' createrepo_c gpg minisign reprepro rpmsign
+  check_keys
+  [ -z "$(ls -A "$out")" ] || fail "$out is not empty, and its files would be signed too. Next: choose another directory with --out"
+  require 'gcc-aarch64-linux-gnu libc6-dev-arm64-cross' aarch64-linux-gnu-gcc
+  [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] ||
+    fail "Rust cannot build for aarch64. Next: rustup target add aarch64-unknown-linux-gnu"
+}
+
+os_image() { # packs the reference image with the list of its Debian packages
+  local name=muster-os-$version-x86_64
+  # apt downloads as another user.
+  chmod 711 "$work"
+  # The image has the packages of today, not those of the commit's time.
+  env -u SOURCE_DATE_EPOCH deploy/image/build.sh "$work/os/$name" >/dev/null
+  mkdir "$work/dpkg"
+  zstd -dc "$work/os/$name/initrd.img" | cpio --quiet --extract --to-stdout var/lib/dpkg/status >"$work/dpkg/status"
+  dpkg-query --admindir "$work/dpkg" --show --showformat '${Package} ${Version} ${source:Package}=${source:Version}\n' >"$work/os/$name/packages.txt"
+  write_tar "$work/os" >"$out/$name.tar"
+  rm -r "$work/os"
+}
+
+apt_repository() { # DIRECTORY DEB…: writes DIRECTORY/apt, and the public key DIRECTORY/muster.asc
+  mkdir -p "$1/apt/conf"
+  printf '%s\n' 'Origin: Muster' 'Label: Muster' 'Suite: stable' 'Codename: stable' 'Architectures: amd64 arm64' 'Components: main' \
+    "SignWith: $MUSTER_OPENPGP_KEY" >"$1/apt/conf/distributions"
+  reprepro --silent --basedir "$1/apt" includedeb stable "${@:2}"
+  rm -r "$1"/apt/{conf,db}
+  gpg --armor --export "$MUSTER_OPENPGP_KEY" >"$1/muster.asc"
+}
+
+dnf_repository() { # DIRECTORY RPM…: signs the packages in place, and writes DIRECTORY/rpm
+  rpmsign --define "_gpg_name $MUSTER_OPENPGP_KEY" --define "__gpg $(command -v gpg)" --addsign "${@:2}" >/dev/null
+  install -D -m 644 -t "$1/rpm" "${@:2}"
+  createrepo_c --quiet --no-database "$1/rpm"
+  sign_with_openpgp "$1/rpm/repodata/repomd.xml"
+}
+
+finish_release() {
+  local machine
+  for machine in "${machines[@]}"; do
+    install "$work/bin/$machine/muster-agent" "$out/muster-agent-$version-$machine"
+    # An agent compares this comment with its own version and architecture before it runs the file.
+    sign_with_minisign "$out/muster-agent-$version-$machine" "muster-agent $cargo_version $machine"
+  done
+  cp "$work/licences.txt" "$out/"
+  echo "$MUSTER_RELEASE_KEYS" >"$out/release-keys.txt"
+  git archive --prefix "muster-$version/" --output "$out/muster-$version-source.tar.gz" HEAD
+  apt_repository "$out" "$out"/*.deb
+  dnf_repository "$out" "$out"/*.rpm
+  (cd "$out" && find . -maxdepth 1 -type f -printf '%P\n' | sort | xargs -d '\n' sha256sum) >"$work/SHA256SUMS"
+  mv "$work/SHA256SUMS" "$out/"
+  sign_with_minisign "$out/SHA256SUMS" "muster $version SHA256SUMS"
+}
