@@ -10,20 +10,18 @@
 #   restart    The server is killed before a revocation has reached the cluster. Other users keep their access without it.
 #   rollout    Users are revoked during a rollout, one while it restarts the only API server.
 #   restore    A snapshot from before a revocation is restored.
+#   outdated   An admission policy keeps a revocation from one paused cluster, which `muster status` reports until the policy is gone.
+#   rotation   Users of both clusters are revoked in each pass of a CA rotation, and while it is paused.
 set -euo pipefail
-SECTIONS=(added imported signed_in paused restart rollout restore)
+SECTIONS=(added imported signed_in paused restart rollout restore outdated rotation)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/access.sh
 . "$HERE/access.sh"
-# shellcheck source=tests/lab/cluster.sh
-. "$HERE/cluster.sh"
-# shellcheck source=tests/lab/upgrade/configuration.sh
-. "$HERE/upgrade/configuration.sh"
-# shellcheck source=tests/lab/restore-helpers.sh
-. "$HERE/restore-helpers.sh"
+# shellcheck source=tests/lab/rotate-ca-helpers.sh
+. "$HERE/rotate-ca-helpers.sh"
 declare -A ADDRESS=([lab]=192.0.2.11 [old]=192.0.2.13)
 ISSUER=https://192.0.2.1:8443
 PROVIDER=("$(type -P node)" "$TOP/tests/oidc-provider.mjs" "$WORK/provider" "$ISSUER")
@@ -37,7 +35,7 @@ save_certificate() { # USER CLUSTER [AS]
   jq -er '.certificate + .key' "$WORK/$1"/*."$id".kubectl >"$WORK/${3:-$1}@$2.pem"
 }
 # Prints the API server's HTTP status for each saved certificate. An expired one would get 401.
-answers() { # CLUSTER USER…
+statuses() { # CLUSTER USER…
   local user
   for user in "${@:2}"; do
     in_lab curl -sk -m 3 --cert "$WORK/$user@$1.pem" -o /dev/null -w '%{http_code}\n' "https://${ADDRESS[$1]}:6443/api/v1/namespaces/default/pods" || true
@@ -46,7 +44,7 @@ answers() { # CLUSTER USER…
 get_access() { # USER CLUSTER
   as_user "$1" muster -q kubeconfig "$2"
   save_certificate "$1" "$2"
-  check "$1 has access to $2 at once" "$(answers "$2" "$1")" 200
+  check "$1 has access to $2 at once" "$(statuses "$2" "$1")" 200
 }
 add_user() { muster -q user add "$1" --role "$2" --to "$WORK/$1" "${@:3}" >/dev/null; } # USER ROLE [OPTION…]
 add_administrator() { add_user "$1" admin; get_access "$1" lab; }                       # USER
@@ -54,7 +52,7 @@ revoke() { SINCE=$EPOCHREALTIME; check_succeeds "$1 is revoked" muster user revo
 # Checks that a certificate is refused within 60 s of $SINCE. An API server that starts refuses everyone, so the user `stays` must have access.
 check_refused() { # USER [CLUSTER]
   local cluster=${2:-lab} seconds
-  check_eventually 120 "$cluster refuses only $1" "200 403" answers "$cluster" stays "$1"
+  check_eventually 120 "$cluster refuses only $1" "200 403" statuses "$cluster" stays "$1"
   seconds=$(awk "BEGIN { printf \"%.1f\", $EPOCHREALTIME - $SINCE }")
   check "that took $seconds s, which is below 60 s" "$((${seconds%.*} < 60))" 1
 }
@@ -88,7 +86,7 @@ test_added() {
 
   muster -q user add ann --role admin --to "$WORK/new-ann" >/dev/null
   get_access new-ann lab
-  check "a new user with her name does not restore her access" "$(answers lab ann)" 403
+  check "a new user with her name does not restore her access" "$(statuses lab ann)" 403
 }
 
 test_imported() {
@@ -96,9 +94,9 @@ test_imported() {
   check_succeeds "a viewer gets a certificate" as_user bob muster kubeconfig old
   check_output 'an administrator must run'
   save_certificate bob old
-  check "it has no role before an administrator has asked" "$(answers old bob)" 403
+  check "it has no role before an administrator has asked" "$(statuses old bob)" 403
   get_access stays old
-  check_eventually 30 "then it has" 200 answers old bob
+  check_eventually 30 "then it has" 200 statuses old bob
   check_fails "he gets none for the other cluster" as_user bob muster kubeconfig lab
   check "its binding does not name him" "$(count :bob: subjects view)" 0
 
@@ -108,7 +106,7 @@ test_imported() {
   check_output 'has lost its role in cluster lab' 'has lost its role in cluster old'
   check_refused cem lab
   check_refused cem old
-  check "the limited user keeps his access" "$(answers old bob)" 200
+  check "the limited user keeps his access" "$(statuses old bob)" 200
   revoke bob
   check_refused bob old
 }
@@ -124,14 +122,14 @@ test_signed_in() {
   SINCE=$EPOCHREALTIME
   check_succeeds "a job signs out" as_user job muster logout
   check_refused job
-  check "the other job keeps its access" "$(answers lab other-job)" 200
+  check "the other job keeps its access" "$(statuses lab other-job)" 200
   check_fails "kubectl gets no new certificate" as_user job kubectl get pods
   check_output 'muster login'
 
   user=$(sign_in job)
   check_succeeds "the same kubeconfig works at once after a new sign-in" as_user job kubectl get nodes
   save_certificate job lab second
-  check "only the new certificate has access" "$(answers lab second job)" "200 403"
+  check "only the new certificate has access" "$(statuses lab second job)" "200 403"
   revoke "$user"
   check_refused second
   check_refused other-job
@@ -161,7 +159,7 @@ test_paused() {
   check_eventually 30 "the replaced binding has its role again" view kubectl get clusterrolebinding muster:users:view -o 'jsonpath={.roleRef.name}'
   kubectl delete clusterrolebinding muster:users:admin --wait=false
   check_eventually 30 "a deleted binding returns" 1 count :stays: subjects admin
-  check_eventually 5 "without the revoked user" "200 403" answers lab stays dan
+  check_eventually 5 "without the revoked user" "200 403" statuses lab stays dan
   muster cluster resume lab
 }
 
@@ -176,7 +174,7 @@ test_restart() {
   node exec s1 ip route delete blackhole 192.0.2.8/29
   check_succeeds "a cached certificate works without Muster" as_user stays kubectl get nodes
   check_succeeds "admin.conf works without Muster" kubectl get nodes
-  check "the revocation has not reached the cluster" "$(answers lab eve)" 200
+  check "the revocation has not reached the cluster" "$(statuses lab eve)" 200
   SINCE=$EPOCHREALTIME
   serve
   check_refused eve
@@ -191,9 +189,9 @@ test_rollout() {
   revoke fay
   check_refused fay
   check "the rollout has not reached the worker" "$(count 'maxPods: 99' node exec n2 cat "$KUBELET_CONFIG")" 0
-  check_eventually 120 "it stops the API server" 000 answers lab stays
+  check_eventually 120 "it stops the API server" 000 statuses lab stays
   revoke gus
-  check_eventually 180 "the API server returns" 200 answers lab stays
+  check_eventually 180 "the API server returns" 200 statuses lab stays
   SINCE=$EPOCHREALTIME
   check_refused gus
   wait_until_ready
@@ -212,10 +210,85 @@ test_restore() {
   check_eventually 300 "the API serves the snapshot" 0 count after-snapshot kubectl --request-timeout 3s get configmaps
   SINCE=$EPOCHREALTIME
   check_refused hal
-  check_eventually 5 "a user from after the snapshot has access" 200 answers lab ida
+  check_eventually 5 "a user from after the snapshot has access" 200 statuses lab ida
   wait "$restoring" || { cat "$WORK/restore.txt"; false; }
   forget_writes_since "$taken"
-  check "the end of the restore changes neither" "$(answers lab ida hal)" "200 403"
+  check "the end of the restore changes neither" "$(statuses lab ida hal)" "200 403"
+}
+
+# Prints the clusters whose bindings `muster status` reports, as a JSON array.
+outdated_clusters() {
+  { muster status -o json || true; } | jq -c '[.verdict.problems[]? | select(.kind == "UserBindingsOutdated").what | scan("in (.*) are")[]]'
+}
+test_outdated() {
+  get_access stays old
+  add_administrator jon
+  get_access jon old
+  kubectl create -f - <<END
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: { name: frozen }
+spec:
+  matchConstraints:
+    resourceRules: [{ apiGroups: [rbac.authorization.k8s.io], apiVersions: [v1], operations: ["*"], resources: [clusterrolebindings] }]
+  validations: [{ expression: "false" }]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: { name: frozen }
+spec: { policyName: frozen, validationActions: [Deny] }
+END
+  is_frozen() { [[ $(kubectl label clusterrolebinding muster:users:admin a=b --dry-run=server 2>&1) == *frozen* ]]; }
+  require 30 "the policy applies" is_frozen
+  muster cluster pause lab
+  check "correct bindings are not reported" "$(outdated_clusters)" "[]"
+  revoke jon
+  check_output 'may still work in cluster lab' 'has lost its role in cluster old'
+  check_refused jon old
+  check "he keeps his access to the other cluster" "$(statuses lab jon)" 200
+  check_eventually 45 "only that cluster is reported" '["lab"]' outdated_clusters
+  check_succeeds "the server logs the cause" node exec s1 journalctl -u muster --grep bindings
+  check_output frozen
+  kubectl delete validatingadmissionpolicybinding,validatingadmissionpolicy frozen
+  SINCE=$EPOCHREALTIME
+  check_refused jon
+  check_eventually 20 "the report ends" "[]" outdated_clusters
+  muster cluster resume lab
+}
+
+# Revokes a user while a pass restarts the only API server.
+revoke_during() { # PASS USER [OPTION…]
+  local client
+  rotate "${@:3}" &
+  client=$!
+  check_eventually 180 "the $1 pass stops the API server" 000 statuses lab stays
+  revoke "$2"
+  check_refused "$2" old
+  check_eventually 180 "the API server returns" 200 statuses lab stays
+  SINCE=$EPOCHREALTIME
+  check_refused "$2"
+  wait "$client"
+}
+test_rotation() {
+  local user
+  get_access stays old
+  for user in kim lea max ned; do add_administrator "$user"; get_access "$user" old; done
+  revoke_during trust kim --until trust
+  revoke_during reissue lea --until reissue
+
+  refresh_observer
+  muster cluster pause lab
+  save_certificate max lab earlier-max
+  for user in stays max ned; do get_access "$user" lab; done
+  revoke max
+  check_refused max
+  check_refused earlier-max
+  muster cluster resume lab
+
+  revoke_during distrust ned
+  check "the old CA's certificates are invalid, and the others have no role" "$(statuses lab kim lea earlier-max max ned)" "401 401 401 403 403"
+  check_succeeds "the remaining user's kubectl works" as_user stays kubectl get node n1
+  check_eventually 20 "no bindings are reported" "[]" outdated_clusters
 }
 
 # --- Setup
@@ -256,7 +329,7 @@ spec:
 END
   apply "$WORK/given.yaml" n1 n2
   agents n1 n2
-  if is_selected imported; then import_cluster; fi
+  if is_selected imported || is_selected outdated || is_selected rotation; then import_cluster; fi
   wait_until_ready 8m
   wait_for_observer
   add_administrator stays
