@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
-use muster_tests::{Browser, SHORT_TIMEOUT, eventually, eventually_async};
+use muster_tests::{Browser, LONG_TIMEOUT, SHORT_TIMEOUT, eventually, eventually_async};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::interval;
@@ -99,7 +99,7 @@ fn number(value: &Value) -> String {
 }
 
 async fn wait_for_text(browser: &Browser, text: &str) -> Result<()> {
-    eventually_async(&format!("{text:?} on the page"), SHORT_TIMEOUT, async || {
+    eventually_async(&format!("{text:?} on the page"), LONG_TIMEOUT, async || {
         let page_text = browser.text().await.map_err(|error| error.to_string())?;
         if page_text.contains(text) { Ok(()) } else { Err(page_text.chars().take(2000).collect()) }
     })

@@ -174,13 +174,13 @@ async fn bulk_approval_denial_and_quarantine_can_each_be_undone_in_the_dashboard
     wait_for_text(&browser, SHORT_TIMEOUT, &["New workers"]).await?;
     check_accessibility(&browser, "approve").await?;
     for card in [2, 5] {
-        browser.type_into(&format!(".strangers .card:nth-child({card}) [type=checkbox]"), " ").await?;
+        browser.type_into(&format!(".unrecognized .card:nth-child({card}) [type=checkbox]"), " ").await?;
     }
     browser.press("button.main").await?;
     wait_for_text(&browser, LONG_TIMEOUT, &["2 machines were approved."]).await?;
     ensure!(waiting()? == 37, "only those that were ticked");
     confirm_action(&browser, "#notice", "2 machines were removed.").await?;
-    confirm_action(&browser, "#strangers", "37 machines were approved.").await?;
+    confirm_action(&browser, "#unrecognized", "37 machines were approved.").await?;
     ensure!(waiting()? == 0 && server.nodes()?.len() == 37);
 
     browser.press("nav a").await?;

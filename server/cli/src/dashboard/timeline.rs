@@ -105,7 +105,8 @@ impl TimelineChart {
         let mut picture =
             Self::new(upgrades.into_iter().chain(sample_rows(timelines, rows_max)).collect(), all, begin)?;
         let fault = records.demo.as_ref().and_then(|demo| demo.fault.clone()).zip(picture.first);
-        picture.mark = fault.map(|((time, words), first)| (time.saturating_sub(first).min(picture.span), words));
+        picture.mark =
+            fault.and_then(|((time, words), first)| Some((time.checked_sub(first)?.min(picture.span), words)));
         picture.critical_path =
             CriticalPath::find(records.nodes.values().filter(|node| since == 0 && has_started(node)));
         Some(picture)

@@ -110,8 +110,8 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
 pub(super) fn page(view: &View<'_>) -> Markup {
     let (back, listed): (Vec<RecognisedMachine<'_>>, Vec<RecognisedMachine<'_>>) =
         known(view, view.role()).into_iter().partition(|known| known.replaces);
-    let strangers = unrecognized_machines(view, view.role());
-    let mut shown: BTreeSet<&str> = strangers.iter().map(|node| node.id.as_str()).collect();
+    let unrecognized = unrecognized_machines(view, view.role());
+    let mut shown: BTreeSet<&str> = unrecognized.iter().map(|node| node.id.as_str()).collect();
     shown.extend(back.iter().chain(&listed).map(|known| known.machine.id.as_str()));
     let others = view.nodes.values().filter(|node| may_approve(node, view.role()) && !shown.contains(node.id.as_str()));
     let others: Vec<&Node> = others.take(INDIVIDUAL_MAX).collect();
@@ -119,8 +119,8 @@ pub(super) fn page(view: &View<'_>) -> Markup {
         h1 { "Approve machines" }
         (list("Machines listed in a cluster file", &listed))
         (list("Workers that have lost their keys", &back))
-        @if !strangers.is_empty() { (unrecognized_form(view, &strangers)) }
-        @if listed.is_empty() && back.is_empty() && strangers.is_empty() { p { "No pending machines can be approved in bulk. " a href="/machines" { "All machines" } } }
+        @if !unrecognized.is_empty() { (unrecognized_form(view, &unrecognized)) }
+        @if listed.is_empty() && back.is_empty() && unrecognized.is_empty() { p { "No pending machines can be approved in bulk. " a href="/machines" { "All machines" } } }
         @if !others.is_empty() {
             h2 { "Other pending machines" }
             p { "Approve each one on its own page." }
@@ -136,9 +136,9 @@ fn unrecognized_form(view: &View<'_>, all: &[&Node]) -> Markup {
         h2 { "New workers" }
         p { "Compare each key with the one on the machine's own screen, and tick it. Control planes are approved \
              on their own page." }
-        form #strangers method="post" action="/approve" {
+        form #unrecognized method="post" action="/approve" {
             input type="hidden" name="back" value="/approve";
-            div.cards.strangers { @for node in all {
+            div.cards.unrecognized { @for node in all {
                 @let request = ApproveNodeRequest { cluster: node.cluster.clone(), pool: node.pool.clone(), ..approval(node) };
                 div.card {
                     input type="hidden" name="stranger" value=(encode_approval(&request));

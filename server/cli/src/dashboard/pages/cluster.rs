@@ -222,8 +222,14 @@ fn etcd(cluster: &Cluster) -> Markup {
 
 fn certificates(cluster: &Cluster) -> Markup {
     let authorities = cluster.certificates.iter();
-    let authorities = authorities
-        .map(|it| ["CA".to_owned(), it.name.clone(), format_timestamp(it.not_after.as_ref()), "by hand".to_owned()]);
+    let authorities = authorities.map(|it| {
+        [
+            "CA".to_owned(),
+            it.name.clone(),
+            format_timestamp(it.not_after.as_ref()),
+            "muster cluster rotate-ca".to_owned(),
+        ]
+    });
     let rows: Vec<_> = show::control_plane_rows(cluster).into_iter().chain(authorities).collect();
     text_table("Expiry dates", ["Owner", "First to expire", "Expires", "Renewal"], &rows)
 }

@@ -118,7 +118,6 @@ pub(super) fn clusters_page(view: &View<'_>) -> Markup {
                 td { (plain(&show::heading_version(it))) }
                 td { (readiness(view, it)) }
                 td.text { (plain(&show::snapshot_summary(it, crate::dashboard::cache::now()))) }
-                td { (cluster::kubeconfig_link(it)) }
             }
         }
     };
@@ -126,7 +125,7 @@ pub(super) fn clusters_page(view: &View<'_>) -> Markup {
         h1 { "Clusters" }
         div #clusters data-live {
             @if view.clusters.is_empty() { (no_cluster()) } @else {
-                (parts::table("Clusters", &["Name", "Health", "Kubernetes", "Ready", "Last snapshot", "Access"], &rows))
+                (parts::table("Clusters", &["Name", "Health", "Kubernetes", "Ready", "Last snapshot"], &rows))
             }
         }
     };

@@ -40,7 +40,7 @@ async fn bulk_approval_form_omits_control_plane_nodes_and_machines_with_duplicat
     let offer = muster_proto::admin::v1::NameSuggestion { note: "the name is taken".into(), ..Default::default() };
     add(&pages.fleet_cache, [Node { offer: Some(offer), ..waits(1) }, Node { has_caveat: true, ..waits(4) }]);
     let (_, _, text) = pages.get("/approve").await;
-    let form = text.split_once(r#"<form id="strangers""#).unwrap().1;
+    let form = text.split_once(r#"<form id="unrecognized""#).unwrap().1;
     assert!(form.contains("About its name: the name is taken."), "{form}");
     assert!(form.matches(r#"name="stranger""#).count() == 1 && form.contains("w-000001") && !form.contains("checked"));
     let others = text.split_once("Other pending machines").unwrap().1;
