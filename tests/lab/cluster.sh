@@ -18,3 +18,15 @@ kubeadm_join() { # NODE [--control-plane]
 }
 # Copies admin.conf and the PKI of n1 into WORK, for `muster cluster import`.
 copy_credentials() { node exec n1 tar -C /etc/kubernetes -c admin.conf "$(basename "${CERTIFICATES:-pki}")" | tar -C "$WORK" -x; chmod -R go= "$WORK"; }
+
+enrolled_id() { muster get nodes -o json | jq -er --arg host "$1" '.items[]? | select(.facts.hostname == $host) | .id'; } # NODE
+enrol() { # NODE POOL
+  local id
+  new_token "$1" "$2"
+  agent "$1"
+  retry 60 enrolled_id "$1"
+  id=$(enrolled_id "$1")
+  if [ "$(muster get nodes "$id" -o json | jq -r '(.items[0] // .).phase')" = PendingApproval ]; then
+    muster node approve "$id" --cluster lab --pool "$2" --name "$1" --yes
+  fi
+}
