@@ -7,6 +7,8 @@
 #   bmc            sushy-tools, which emulates Redfish BMCs
 #   browser        Chromium and axe-core
 #   oidc           oidc-provider, an OpenID Connect provider
+#   minisign       the tool that signs releases of the agent
+#   next-version   this tree with tests/next-version.patch, built as version 99.0.0 in target/next-version
 #   fuzz           a C++ compiler for libFuzzer
 #   qemu           QEMU, and the tools that build its images
 #   boot-files     a Debian image, and the boot files with a release build of the agent
@@ -17,7 +19,7 @@ set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd) PATH=$PATH:/usr/sbin:/sbin
 # shellcheck source=tests/common.sh
 . "$HERE/common.sh"
-NEEDS=(lab-tools tools bmc browser oidc fuzz qemu boot-files packages release-tools release)
+NEEDS=(lab-tools tools bmc browser oidc minisign next-version fuzz qemu boot-files packages release-tools release)
 
 prepare_lab-tools() { install_packages age gpg gpg-agent nftables openssh-client python3-cryptography python3-venv swtpm; }
 
@@ -53,6 +55,23 @@ prepare_browser() {
 prepare_oidc() {
   command -v npm >/dev/null || install_packages npm
   [ -e target/oidc/node_modules/oidc-provider ] || npm install --silent --ignore-scripts --prefix target/oidc oidc-provider@9.16.1
+}
+
+prepare_minisign() { install_packages binutils minisign; }
+
+# The other version number keeps this build's crates apart from those of the work tree, while the dependencies are shared.
+prepare_next-version() {
+  local target=${CARGO_TARGET_DIR:-$PWD/target} source=target/next-version/source
+  install_packages git patch
+  rm -rf "$source"
+  mkdir -p "$source"
+  git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -xC "$source"
+  patch --quiet -d "$source" -p1 <tests/next-version.patch
+  sed -i 's/^version = .*/version = "99.0.0"/' "$source/Cargo.toml"
+  # Another name, so that the build does not replace the binary under test.
+  sed -i 's/^name = "muster"$/name = "muster-next"/' "$source/server/Cargo.toml"
+  (cd "$source" && CARGO_INCREMENTAL=0 cargo build --workspace --bin muster-next --target-dir "$target")
+  mv "$target/debug/muster-next" target/next-version/muster
 }
 
 prepare_fuzz() { install_packages g++; }

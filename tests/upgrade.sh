@@ -19,4 +19,5 @@ git worktree add --quiet --detach "$earlier/source" "$revision"
     cp "$target/debug/muster" "$target/debug/muster-agent" "$earlier"
 )
 "$earlier/muster" --version
-MUSTER_EARLIER="$earlier" cargo test --workspace --test scenarios upgrade:: -- --include-ignored --nocapture
+tests/prepare.sh next-version
+MUSTER_EARLIER="$earlier" cargo test --workspace --test scenarios rolling_server_upgrade -- --include-ignored --nocapture

@@ -7,6 +7,7 @@ pub mod firmware;
 pub(crate) mod install;
 mod root;
 mod sources;
+mod trial;
 
 use std::io::{IsTerminal, Write};
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use crate::session::error::Error;
+use crate::settings::Build;
 
 pub use sources::{SettingsError, SettingsSources};
 
@@ -191,6 +193,12 @@ struct EnrolmentArgs {
     /// command line, or no_privileged_settings = true in /etc/muster/agent.toml.
     #[arg(long)]
     no_privileged_settings: bool,
+    /// Refuse `muster agent upgrade`
+    ///
+    /// Can also be set with MUSTER_AGENT_NO_SELF_UPDATE=true, muster.no-self-update=true on the kernel
+    /// command line, or no_self_update = true in /etc/muster/agent.toml.
+    #[arg(long)]
+    no_self_update: bool,
     /// File that contains the enrolment token, or `-` for standard input
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
@@ -244,7 +252,7 @@ struct InstallArgs {
 }
 
 /// Parses the command line, runs the command and returns the process exit code.
-pub fn main() -> ExitCode {
+pub fn main(build: Build) -> ExitCode {
     let changed = muster_common::text::suspicious_character_hint(std::env::args_os());
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
@@ -258,7 +266,7 @@ pub fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return exit_with_message(1, &format!("cannot start: {error}")),
     };
-    let code = runtime.block_on(Box::pin(dispatch(cli.command)));
+    let code = runtime.block_on(Box::pin(dispatch(cli.command, build)));
     // A blocked read of standard input must not keep the process from exiting.
     runtime.shutdown_timeout(Duration::from_secs(1));
     if let Some(message) = changed.filter(|_| code != ExitCode::SUCCESS) {
@@ -267,16 +275,16 @@ pub fn main() -> ExitCode {
     code
 }
 
-async fn dispatch(command: Command) -> ExitCode {
+async fn dispatch(command: Command, build: Build) -> ExitCode {
     let has_variables = !environment::Environment::from_process().settings.is_empty();
     if let Some(message) = root::missing_root_error(&command, rustix::process::geteuid().is_root(), has_variables) {
         return exit_with_message(2, &message);
     }
     match command {
-        Command::Run(args) => commands::run(*args).await,
+        Command::Run(args) => commands::run(*args, build).await,
         Command::Identify { place: dirs, output } => commands::identify(&dirs, output),
         Command::Preflight { place: dirs, output } => commands::preflight(&dirs, output).await,
-        Command::Plan(args) => commands::plan(*args).await,
+        Command::Plan(args) => commands::plan(*args, build).await,
         Command::Install(args) => install::run(&args),
         Command::Console { place: dirs } => console::run(&dirs).await,
         Command::Configured { place: dirs } => commands::configured(&dirs),
@@ -290,7 +298,7 @@ async fn dispatch(command: Command) -> ExitCode {
             ExitCode::SUCCESS
         }
         Command::Version => {
-            print(concat!("muster-agent ", env!("CARGO_PKG_VERSION"), "\n"));
+            print(&format!("muster-agent {}\n", build.version));
             ExitCode::SUCCESS
         }
     }

@@ -16,6 +16,7 @@ mod preflight;
 pub(crate) mod reboot;
 mod reset;
 mod restore;
+pub(crate) mod self_update;
 pub(crate) mod update;
 pub(crate) mod virtual_ip;
 
@@ -91,6 +92,8 @@ pub enum JobEvent {
     Inspected(Box<Preflight>),
     /// A job asks for a new session, and for a notification once a server has accepted it.
     Reconnect(oneshot::Sender<()>),
+    /// The job has verified an update of the agent, whose trial needs the session to end.
+    UpdateStaged(Key),
 }
 
 /// The channel on which a job reports its progress, output and result.

@@ -16,6 +16,7 @@ mod prefetch;
 mod readiness;
 mod renew;
 mod rollback_detection;
+mod self_update;
 mod server_updates;
 pub mod state_lock;
 pub mod status;
@@ -131,6 +132,7 @@ struct Session {
     prefetch: Option<tokio_util::sync::DropGuard>,
     stopping: Option<stop::Stopping>,
     tunnels: tunnel::Tunnels,
+    update: self_update::UpdateStage,
     virtual_ips: virtual_ip::VirtualIps,
 }
 
@@ -177,6 +179,7 @@ impl Session {
             prefetch: None,
             stopping: None,
             tunnels: tunnel::Tunnels::default(),
+            update: self_update::UpdateStage::None,
             virtual_ips: virtual_ip::VirtualIps::default(),
             clocks: Timers {
                 unreachable_since: Some(Instant::now()),
@@ -233,10 +236,10 @@ impl Session {
                 }
             }
             self.share_identity();
-            if self.may_exit() {
+            if let Some(outcome) = self.may_exit().then_some(Outcome::Stopped).or_else(|| self.update_outcome()) {
                 self.cancel_tasks().await;
                 self.send_goodbye_and_wait(false).await;
-                return Ok(SessionEnd::Of(Outcome::Stopped));
+                return Ok(SessionEnd::Of(outcome));
             }
             if self.link.is_none() && dialling.is_none() {
                 self.tunnels.withdraw();
@@ -323,7 +326,8 @@ impl Session {
                 self.reconcile_tunnels(message.wants_tunnel)?;
                 let virtual_ips = muster_proto::convert(&message.virtual_ips);
                 match wire::instruction(*message) {
-                    Ok(instruction) => {
+                    Ok(mut instruction) => {
+                        self.hold_during_trial(&mut instruction);
                         self.update_virtual_ips(virtual_ips, &instruction);
                         self.update_requirements(&instruction);
                         self.update_prefetch(&instruction);
@@ -380,6 +384,10 @@ impl Session {
                 tracing::info!("opening a new session, to test the network");
                 (self.reconnected, self.link) = (Some(notify), None);
                 self.step(Input::Detached)
+            }
+            JobEvent::UpdateStaged(key) => {
+                self.update = self_update::UpdateStage::Staged(key);
+                Ok(())
             }
             JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
             JobEvent::Ended(key, outcome, elapsed_ms) => {

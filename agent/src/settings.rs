@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use muster_cluster::agent_release::SelfUpdate;
 use muster_common::files;
 use muster_trust::{Pin, TokenProof, find_token, statement::Purpose};
 use serde::{Deserialize, Serialize};
@@ -85,6 +86,8 @@ pub struct FileSettings {
     pub no_etcd_tunnel: Option<bool>,
     /// Whether to refuse the host settings that amount to root access.
     pub no_privileged_settings: Option<bool>,
+    /// Whether to refuse `muster agent upgrade`.
+    pub no_self_update: Option<bool>,
     /// The path of the file that contains the enrolment token.
     pub token_file: Option<PathBuf>,
 }
@@ -138,9 +141,58 @@ pub struct Settings {
     pub no_etcd_tunnel: bool,
     /// Whether to refuse the host settings that amount to root access.
     pub no_privileged_settings: bool,
+    /// Whether to refuse `muster agent upgrade`.
+    pub no_self_update: bool,
+    /// Whether the installed agent has started this one to test it. It then runs no job, and exits once it has connected.
+    pub is_trial: bool,
+    /// The running binary.
+    pub build: Build,
+}
+
+/// The running binary, and what its build has fixed. No setting can change it.
+#[derive(Debug, Clone)]
+pub struct Build {
+    /// The version, such as `0.1.0+1a2b3c4`.
+    pub version: String,
+    /// The minisign public keys that may sign an update, in Base64 and separated by spaces.
+    pub release_keys: String,
+    /// The binary's path when the process started. Empty if it is unknown.
+    pub path: PathBuf,
+}
+
+impl Default for Build {
+    fn default() -> Self {
+        let path = std::env::current_exe().unwrap_or_default();
+        Self { version: muster_common::program::version(), release_keys: String::new(), path }
+    }
+}
+
+impl Build {
+    /// Returns the path of a verified update during its trial. It is beside the binary, so that a rename installs it.
+    pub(crate) fn trial_path(&self) -> PathBuf {
+        self.path.with_file_name(".muster-agent.trial")
+    }
 }
 
 impl Settings {
+    /// Returns whether the agent may replace its binary.
+    pub(crate) fn self_update(&self) -> SelfUpdate {
+        let Build { release_keys, path, .. } = &self.build;
+        let is_writable = |directory| rustix::fs::access(directory, rustix::fs::Access::WRITE_OK).is_ok();
+        // The Filesystem Hierarchy Standard leaves only /usr/local to the administrator.
+        if path.starts_with("/usr") && !path.starts_with("/usr/local") {
+            SelfUpdate::Packaged
+        } else if release_keys.trim().is_empty() {
+            SelfUpdate::NoReleaseKey
+        } else if self.no_self_update || self.once {
+            SelfUpdate::OptedOut
+        } else if path.parent().is_some_and(is_writable) {
+            SelfUpdate::Enabled
+        } else {
+            SelfUpdate::ReadOnly
+        }
+    }
+
     /// Creates settings with the given server addresses, root CA key hash (`pin`) and state
     /// directory. All other settings have their defaults.
     pub fn new(servers: Vec<ServerUrl>, pin: Pin, state_dir: PathBuf) -> Self {
@@ -159,6 +211,9 @@ impl Settings {
             device_key: DeviceKeyLocations::default(),
             no_etcd_tunnel: false,
             no_privileged_settings: false,
+            no_self_update: false,
+            is_trial: false,
+            build: Build::default(),
         }
     }
 
@@ -180,6 +235,7 @@ impl Settings {
             tpm: self.device_key.tpm.as_ref().map(|path| path.display().to_string()),
             no_etcd_tunnel: self.no_etcd_tunnel.then_some(true),
             no_privileged_settings: self.no_privileged_settings.then_some(true),
+            no_self_update: self.no_self_update.then_some(true),
             token_file: None,
         };
         let path = self.state_dir.join(SAVED_SETTINGS_FILE);
@@ -210,6 +266,7 @@ impl Settings {
             wanted_node_name: self.requested.node_name.clone(),
             labels: self.requested.labels.clone(),
             ephemeral_state: identity::is_ephemeral(&self.state_dir),
+            self_update: self.self_update().to_string(),
             ..facts
         }
     }

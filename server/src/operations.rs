@@ -1,4 +1,4 @@
 //! Operations: long-running work of any kind, with its progress and its outcome.
 
 pub(crate) mod api;
-mod wire;
+pub(crate) mod wire;

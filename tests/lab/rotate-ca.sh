@@ -85,6 +85,7 @@ test_rotate() {
   rotate --until reissue --key-algorithm ECDSA-P256 &
   client=$!
   join_during trust n6
+  check "the DNS replicas are on 2 Nodes" "$(kubectl -n kube-system get pods -l k8s-app=kube-dns -o json | jq '[.items[].spec.nodeName] | unique | length')" 2
   join_during reissue n7
   name=$(leader)
   kill_server "$name"

@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::environment::Environment;
 use super::sources::{SettingsError, SettingsSources, settings};
+use super::trial;
 use super::{Cli, Command, DirectoryArgs, OutputFormat, RunArgs, exit_with_error, exit_with_message};
 use crate::executor::Executor;
 use crate::executor::simulator::{Options, Simulator};
@@ -32,16 +33,16 @@ use crate::session::error::{Error, Outcome};
 use crate::session::journal::JournalFile;
 use crate::session::state_lock::StateLock;
 use crate::session::{self, first_instruction, wire};
-use crate::settings::Settings;
+use crate::settings::{Build, Settings};
 
 /// Prints a line to standard output, ignoring write errors.
 macro_rules! say {
     ($($part:tt)*) => { super::print(&format!("{}\n", format_args!($($part)*))) };
 }
 
-pub(super) async fn run(args: RunArgs) -> ExitCode {
+pub(super) async fn run(args: RunArgs, build: Build) -> ExitCode {
     let settings = match load_settings(&args) {
-        Ok(settings) => settings,
+        Ok(settings) => Settings { build, ..settings },
         Err(code) => return code,
     };
     // With a handler installed, SIGHUP does not terminate the process, so the agent keeps running
@@ -54,13 +55,15 @@ pub(super) async fn run(args: RunArgs) -> ExitCode {
     // failure. This is a no-op without systemd.
     drop(sd_notify::notify(&[NotifyState::Ready]));
     let end_of_run = tokio::select! {
-        end_of_run = session::run(settings, executor, shutdown) => end_of_run,
+        end_of_run = session::run(settings.clone(), executor, shutdown.clone()) => end_of_run,
         () = at_once.cancelled() => return exit_with_message(1, "forced exit; an interrupted job is recovered on the next start"),
     };
     match end_of_run {
         Ok(Outcome::Ready { node_name }) => {
             exit_with_message(0, &format!("node {node_name} is Ready, and the server has recorded it"))
         }
+        Ok(Outcome::UpdateStaged(job)) => Box::pin(trial::run(&settings, job, &shutdown)).await,
+        Ok(Outcome::TrialPassed) => ExitCode::from(trial::PASSED),
         Ok(Outcome::Stopped) => exit_with_message(0, "stopped; start the agent again to resume"),
         Err(error) => exit_with_error(&error),
     }
@@ -194,7 +197,7 @@ pub(super) async fn virtual_ip(hook: super::VirtualIpHook) -> ExitCode {
     outcome.map_or_else(|message| exit_with_message(1, &message), |()| ExitCode::SUCCESS)
 }
 
-pub(super) async fn plan(args: RunArgs) -> ExitCode {
+pub(super) async fn plan(args: RunArgs, build: Build) -> ExitCode {
     if args.once || args.connect_timeout.is_some() || args.tpm.is_some() || args.enrolment.token_file.is_some() {
         return exit_with_message(
             2,
@@ -202,7 +205,7 @@ pub(super) async fn plan(args: RunArgs) -> ExitCode {
         );
     }
     let settings = match load_settings(&args) {
-        Ok(settings) => settings,
+        Ok(settings) => Settings { build, ..settings },
         Err(code) => return code,
     };
     match render_plan(&args, &settings).await {

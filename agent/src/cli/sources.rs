@@ -141,7 +141,10 @@ impl SettingsSources {
             .and(servers(&enrolment, self))
             .and(pin(&enrolment, self))
             .and(requested(&enrolment, self))?;
-        no_etcd_tunnel(&enrolment, self).and(no_privileged_settings(&enrolment, self)).map(drop)
+        no_etcd_tunnel(&enrolment, self)
+            .and(no_privileged_settings(&enrolment, self))
+            .and(no_self_update(&enrolment, self))
+            .map(drop)
     }
 
     /// Returns a setting's value from the highest-priority source that defines it. In order of
@@ -230,7 +233,8 @@ pub(super) fn install_settings(
         || enrolment.node.is_some()
         || enrolment.labels.is_some()
         || enrolment.no_etcd_tunnel
-        || enrolment.no_privileged_settings;
+        || enrolment.no_privileged_settings
+        || enrolment.no_self_update;
     if enrolment.server.is_empty() && enrolment.ca_hash.is_none() && token.is_none() && !has_wishes {
         return Ok(None);
     }
@@ -243,6 +247,7 @@ pub(super) fn install_settings(
         tpm: None,
         no_etcd_tunnel: enrolment.no_etcd_tunnel.then_some(true),
         no_privileged_settings: enrolment.no_privileged_settings.then_some(true),
+        no_self_update: enrolment.no_self_update.then_some(true),
         token_file: None,
     };
     requested(enrolment, &sources)?;
@@ -261,6 +266,7 @@ pub(super) fn settings(args: &RunArgs, sources: &SettingsSources) -> Result<Sett
             // A restriction in the settings file applies even if that file names no server.
             file.no_etcd_tunnel = sources.file.no_etcd_tunnel.or(file.no_etcd_tunnel);
             file.no_privileged_settings = sources.file.no_privileged_settings.or(file.no_privileged_settings);
+            file.no_self_update = sources.file.no_self_update.or(file.no_self_update);
             settings_from(args, &SettingsSources { file, ..sources.clone() })
         }
         settings => settings,
@@ -290,6 +296,8 @@ fn settings_from(args: &RunArgs, sources: &SettingsSources) -> Result<Settings, 
         device_key: device_key_locations(args, sources, identity::is_ephemeral),
         no_etcd_tunnel: no_etcd_tunnel(&args.enrolment, sources)?,
         no_privileged_settings: no_privileged_settings(&args.enrolment, sources)?,
+        no_self_update: no_self_update(&args.enrolment, sources)?,
+        is_trial: sources.environment.contains_key("trial"),
         ..Settings::new(servers, pin, args.place.state_dir.clone())
     })
 }
@@ -352,6 +360,10 @@ fn no_etcd_tunnel(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Resul
 fn no_privileged_settings(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<bool, SettingsError> {
     let given = [enrolment.no_privileged_settings.then_some(true), sources.file.no_privileged_settings];
     switch("no_privileged_settings", given, sources)
+}
+
+fn no_self_update(enrolment: &EnrolmentArgs, sources: &SettingsSources) -> Result<bool, SettingsError> {
+    switch("no_self_update", [enrolment.no_self_update.then_some(true), sources.file.no_self_update], sources)
 }
 
 /// Resolves the boolean setting `name`. `given` holds its values on the command line and in the file.

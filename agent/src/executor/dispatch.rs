@@ -4,7 +4,7 @@ use crate::instruction::JobKind;
 use crate::jobs::deadline::Deadline;
 use crate::jobs::kubeadm::{Kubeadm, kubelet_certificate};
 use crate::jobs::virtual_ip::{self, preflight};
-use crate::jobs::{Job, JobReporter, etcd_backup, os_install, reboot, update};
+use crate::jobs::{Job, JobReporter, etcd_backup, failed, os_install, reboot, update};
 use crate::report::JobResult;
 
 impl Kubeadm {
@@ -51,6 +51,7 @@ impl Kubeadm {
             JobKind::UpdateControlPlanePki | JobKind::UpdateKubeletPki => {
                 Box::pin(self.update_pki(&job, reporter)).await
             }
+            JobKind::UpgradeAgent => failed(muster_cluster::Cause::Interrupted, "only a session can upgrade its agent"),
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
             JobKind::ReissueKubeletCertificate => Box::pin(self.reissue_kubelet_certificate(&job, reporter)).await,

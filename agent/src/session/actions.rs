@@ -29,6 +29,7 @@ impl Session {
             self.phase = phase;
             for action in actions {
                 match action {
+                    Action::Save if self.agent.settings.is_trial => {}
                     Action::Save => self.journal.save(self.phase.journal())?,
                     Action::Probe { key, kind, again } => self.probe(key, kind, again),
                     // Always the last action of its step.
@@ -142,8 +143,12 @@ impl Session {
         let signer = needs_signer.then(|| self.upload()).flatten();
         let reporter = reporter.with_signer(signer.map(|signer| Arc::new(signer) as _));
         let reporter = reporter.with_file_source(self.file_source());
+        let settings = self.agent.settings.clone();
         let work = async move {
-            let outcome = executor.execute(job, &reporter).await;
+            let outcome = match kind {
+                JobKind::UpgradeAgent => Box::pin(crate::jobs::self_update::run(&settings, &job, &reporter)).await,
+                _ => executor.execute(job, &reporter).await,
+            };
             reporter.ended(outcome).await;
         };
         self.tasks.spawn(work.in_current_span());

@@ -19,6 +19,10 @@ pub enum Outcome {
     },
     /// The agent was asked to stop.
     Stopped,
+    /// This job has verified an update of the agent, whose trial is next.
+    UpdateStaged(crate::instruction::Key),
+    /// This agent is an update, and has passed its trial.
+    TrialPassed,
 }
 
 /// A fatal agent error.

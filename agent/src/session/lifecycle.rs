@@ -31,7 +31,10 @@ pub async fn run(settings: Settings, executor: Executor, shutdown: CancellationT
     let lock = StateLock::acquire(&settings.state_dir, instance)?;
     let _lock = settings.exclusive.then_some(lock);
     let keyring = Keyring::open(&settings.state_dir)?;
-    settings.save()?;
+    // After a power cut, the installed agent must still be able to read its files.
+    if !settings.is_trial {
+        settings.save()?;
+    }
     if let Executor::Kubeadm(kubeadm) = &executor
         && let Some(installer) = Installer::new(kubeadm.host.as_ref(), &settings.state_dir)
     {
@@ -80,6 +83,7 @@ impl Agent {
             let session = Session::new(self.clone(), identity)?;
             match session.run(shutdown).instrument(span).await? {
                 SessionEnd::Of(outcome) => return Ok(outcome),
+                _ if self.settings.is_trial => return Ok(Outcome::Stopped),
                 SessionEnd::NotThisNode => is_known = false,
                 SessionEnd::ClonedIdentity => self.keyring.delete_all()?,
             }
@@ -142,7 +146,9 @@ impl Agent {
             self.executor.prepare_for_new_node(&self.settings.state_dir);
         }
         let journal = stored.for_node(&identity.node_id);
-        file.save(&journal)?;
+        if !self.settings.is_trial {
+            file.save(&journal)?;
+        }
         Ok(journal)
     }
 

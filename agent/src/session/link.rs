@@ -293,7 +293,14 @@ impl Dial {
         let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
         let facts = self.agent.settings.refresh(facts.clone());
-        let mut hello = hello(&facts, &preflight, self.identity.generation, executor.is_simulated(), *instance);
+        let mut hello = hello(
+            &self.agent.settings,
+            &facts,
+            &preflight,
+            self.identity.generation,
+            executor.is_simulated(),
+            *instance,
+        );
         hello.log_position = stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
         Ok(Dialled {
@@ -329,10 +336,17 @@ pub(super) fn tls(identity: &Identity, keyring: &Keyring) -> Result<Arc<ClientCo
     config.map(Arc::new).map_err(|error| Error::Identity(error.to_string()))
 }
 
-fn hello(facts: &Facts, preflight: &Preflight, generation: u64, simulated: bool, instance: u64) -> proto::Hello {
+fn hello(
+    settings: &Settings,
+    facts: &Facts,
+    preflight: &Preflight,
+    generation: u64,
+    simulated: bool,
+    instance: u64,
+) -> proto::Hello {
     let boot_id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     proto::Hello {
-        agent_version: muster_common::program::version(),
+        agent_version: settings.build.version.clone(),
         boot_id: boot_id.trim().to_owned(),
         facts: Some(facts.clone().into()),
         preflight: Some(preflight.clone().into()),
@@ -378,7 +392,7 @@ pub(crate) async fn first_instruction(
     // Reuse the running agent's instance ID, if any. That agent is then briefly disconnected, and
     // the server does not report a cloned identity.
     let instance = StateLock::instance(&settings.state_dir).unwrap_or_default();
-    let hello = hello(&settings.facts(), preflight, identity.generation, false, instance);
+    let hello = hello(settings, &settings.facts(), preflight, identity.generation, false, instance);
     let mut last = "no server is configured".to_owned();
     for server in node_urls(identity, settings) {
         let read = async {

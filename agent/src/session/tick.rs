@@ -56,7 +56,9 @@ impl Session {
         self.report_simulated_faults();
         self.report_clock(now);
         self.reboot_into_installed_system(now);
-        self.renew_if_due();
+        if !self.agent.settings.is_trial {
+            self.renew_if_due();
+        }
         let waited = |since: Option<Instant>| since.map(|since| now.saturating_duration_since(since));
         if let (Some(limit), Some(after)) = (self.agent.settings.connect_timeout, waited(self.clocks.unreachable_since))
             && after >= limit

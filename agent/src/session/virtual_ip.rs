@@ -46,6 +46,10 @@ impl Session {
 
     /// Starts a run if one is due and none is in progress.
     pub(super) fn reconcile_virtual_ips(&mut self, now: Instant) {
+        // keepalived must not depend on a binary that may be discarded.
+        if self.agent.settings.is_trial {
+            return;
+        }
         let VirtualIps { desired, started, task, statuses } = &mut self.virtual_ips;
         let is_unused = statuses.as_ref().is_some_and(Vec::is_empty)
             && desired.as_ref().is_none_or(|desired| desired.instances.is_empty());

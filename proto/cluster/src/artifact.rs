@@ -10,7 +10,7 @@ use strum::{Display, EnumString};
 use crate::check::{Fault, Faults};
 use crate::maintenance::upgrade::NamedFile;
 use crate::release::Release;
-use crate::{claim, names};
+use crate::{agent_release, claim, names};
 
 /// The maximum size of one file, in bytes. The images of a Kubernetes release total less than 1 GiB;
 /// the rest is for a cluster's own images and for large OS images.
@@ -60,6 +60,8 @@ pub enum ArtifactKind {
     Bundle,
     /// An operating system, for network boot and for installation to disk.
     OsImage,
+    /// A signed release of the agent.
+    Agent,
 }
 
 impl ArtifactKind {
@@ -80,6 +82,7 @@ impl ArtifactKind {
                 CONTROL_PLANE_IMAGES,
             ],
             Self::OsImage => &[KERNEL, INITRAMFS, DISK_IMAGE],
+            Self::Agent => &[agent_release::BINARY, agent_release::SIGNATURE],
         }
     }
 
@@ -89,6 +92,7 @@ impl ArtifactKind {
         match self {
             Self::Bundle => "muster bundle upload",
             Self::OsImage => "muster os-image upload",
+            Self::Agent => "muster agent upgrade",
         }
     }
 }
@@ -111,13 +115,13 @@ pub fn is_sha256(text: &str) -> bool {
     text.len() == 64 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// A bundle or an OS image. Its kind, name and architecture identify it in the fleet.
+/// A bundle, an OS image or an agent. Its kind, name and architecture identify it in the fleet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Artifact {
     /// The type of the artifact.
     pub kind: ArtifactKind,
-    /// The Kubernetes version of a bundle, such as `v1.34.3`, or the DNS-1123 label of an OS image.
+    /// The Kubernetes version of a bundle, such as `v1.34.3`, the DNS-1123 label of an OS image, or an agent's version.
     pub name: String,
     /// The CPU architecture as the kernel names it: `x86_64` or `aarch64`.
     pub architecture: String,
@@ -163,6 +167,7 @@ impl Artifact {
                 Release { version: self.name.clone(), files: Vec::new() }.faults().pop().map_or(Ok(()), Err)
             }
             ArtifactKind::OsImage => names::check_label(&self.name),
+            ArtifactKind::Agent => agent_release::check_version(&self.name),
         };
         faults.check("name", name);
         if parse_architecture(&self.architecture).as_ref() != Ok(&self.architecture) {

@@ -99,6 +99,8 @@ fields! {
         /// Whether the agent's state is not persistent, so that it loses its private keys when the
         /// machine reboots.
         ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
+        /// Whether the agent can replace its binary: a [`SelfUpdate`](crate::agent_release::SelfUpdate).
+        self_update: String = ("Self-update", No),
         /// The node ID that the machine had when it last joined a cluster. The agent sends it only
         /// at enrolment. Servers restored from an old backup use it to recognise a machine that has
         /// already joined.

@@ -109,6 +109,8 @@ pub enum JobKind {
     UpdateControlPlanePki,
     /// Gives a kubelet the CAs of a rotation and a certificate from the current one, and restarts it.
     UpdateKubeletPki,
+    /// Replaces the agent with a signed, newer release that has shown that it can connect.
+    UpgradeAgent,
 }
 
 /// The non-secret input of a job, from the replicated state to the agent. Secrets travel in the job's
@@ -236,7 +238,7 @@ impl JobKind {
             // A Node is not Ready until a network plugin is installed, which can take arbitrarily
             // long.
             Self::WaitReady => (JobScope::Join, 24 * 60),
-            Self::ReconcileControlPlane => (JobScope::Cluster, 15),
+            Self::ReconcileControlPlane | Self::UpgradeAgent => (JobScope::Cluster, 15),
             // Hundreds of machines may each download hundreds of MB from the same source.
             Self::PrepareImages
             | Self::PrepareUpdate
@@ -297,6 +299,7 @@ impl JobKind {
             | Self::Patch
             | Self::UpdateControlPlanePki
             | Self::UpdateKubeletPki
+            | Self::UpgradeAgent
             | Self::Reboot => Some(LockKind::ControlPlane),
             _ => None,
         }

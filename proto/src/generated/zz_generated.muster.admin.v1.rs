@@ -1365,6 +1365,9 @@ pub struct Cluster {
     /// Set if one maintenance domain holds a majority of several etcd members.
     #[prost(message, optional, tag = "180")]
     pub etcd_majority: ::core::option::Option<EtcdMajority>,
+    /// Whether the role bindings of Muster's users are outdated, and could not be written.
+    #[prost(bool, tag = "181")]
+    pub user_bindings_failed: bool,
 }
 /// The etcd members that share a maintenance domain, and that etcd cannot lose.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3915,6 +3918,17 @@ pub mod cluster_service_server {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UpgradeAgentsRequest {
+    #[prost(string, tag = "1")]
+    pub request_id: ::prost::alloc::string::String,
+    /// The names, IDs or unique ID prefixes of the nodes.
+    #[prost(string, repeated, tag = "2")]
+    pub nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The version, such as 0.2.0. It must be newer than that of each node.
+    #[prost(string, tag = "3")]
+    pub version: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MaintainNodesRequest {
     #[prost(string, tag = "1")]
     pub request_id: ::prost::alloc::string::String,
@@ -5083,6 +5097,29 @@ pub mod node_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.NodeService", "MaintainNodes"));
             self.inner.unary(req, path, codec).await
         }
+        /// Upgrades agents to an uploaded artifact of the kind Agent. The request is accepted for all nodes
+        /// or for none. Returns one operation for each cluster. See docs/admin/upgrade-agents.md.
+        pub async fn upgrade_agents(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UpgradeAgentsRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = crate::codec::SmallBuffers::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/muster.admin.v1.NodeService/UpgradeAgents",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("muster.admin.v1.NodeService", "UpgradeAgents"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn follow_logs(
             &mut self,
             request: impl tonic::IntoRequest<super::FollowLogsRequest>,
@@ -5221,6 +5258,12 @@ pub mod node_service_server {
         async fn maintain_nodes(
             &self,
             request: tonic::Request<super::MaintainNodesRequest>,
+        ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
+        /// Upgrades agents to an uploaded artifact of the kind Agent. The request is accepted for all nodes
+        /// or for none. Returns one operation for each cluster. See docs/admin/upgrade-agents.md.
+        async fn upgrade_agents(
+            &self,
+            request: tonic::Request<super::UpgradeAgentsRequest>,
         ) -> std::result::Result<tonic::Response<super::OperationList>, tonic::Status>;
         /// Server streaming response type for the FollowLogs method.
         type FollowLogsStream: tonic::codegen::tokio_stream::Stream<
@@ -5884,6 +5927,51 @@ pub mod node_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = MaintainNodesSvc(inner);
+                        let codec = crate::codec::BoundedRequests::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/muster.admin.v1.NodeService/UpgradeAgents" => {
+                    #[allow(non_camel_case_types)]
+                    struct UpgradeAgentsSvc<T: NodeService>(pub Arc<T>);
+                    impl<
+                        T: NodeService,
+                    > tonic::server::UnaryService<super::UpgradeAgentsRequest>
+                    for UpgradeAgentsSvc<T> {
+                        type Response = super::OperationList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UpgradeAgentsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as NodeService>::upgrade_agents(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpgradeAgentsSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -10915,6 +11003,12 @@ pub struct Status {
     /// Present only if the request asked for it.
     #[prost(message, optional, tag = "42")]
     pub verdict: ::core::option::Option<Verdict>,
+    /// The number of agents of each version that differs from this server's, for at most 16 versions.
+    #[prost(btree_map = "string, uint32", tag = "43")]
+    pub skewed_agents: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        u32,
+    >,
 }
 /// The health of the fleet, or of the clusters that the caller is limited to.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -11028,6 +11122,8 @@ pub mod problem {
         /// A machine is quarantined until it is unlocked. Either a user locked it, or its identity was
         /// used with two different keys.
         Locked = 210,
+        /// The role bindings of Muster's users could not be updated in a cluster.
+        UserBindingsOutdated = 215,
         /// A machine's join has failed.
         Failed = 220,
         /// The installation of an operating system or of the node software fails or is blocked.
@@ -11098,6 +11194,7 @@ pub mod problem {
                 Self::NotReady => "NotReady",
                 Self::NoNetworkPlugin => "NoNetworkPlugin",
                 Self::Locked => "Locked",
+                Self::UserBindingsOutdated => "UserBindingsOutdated",
                 Self::Failed => "Failed",
                 Self::InstallFailing => "InstallFailing",
                 Self::PreflightFailing => "PreflightFailing",
@@ -11145,6 +11242,7 @@ pub mod problem {
                 "NotReady" => Some(Self::NotReady),
                 "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
                 "Locked" => Some(Self::Locked),
+                "UserBindingsOutdated" => Some(Self::UserBindingsOutdated),
                 "Failed" => Some(Self::Failed),
                 "InstallFailing" => Some(Self::InstallFailing),
                 "PreflightFailing" => Some(Self::PreflightFailing),
@@ -13130,12 +13228,13 @@ pub struct DeleteArtifactRequest {
     #[prost(string, tag = "4")]
     pub architecture: ::prost::alloc::string::String,
 }
-/// A bundle or an OS image. Its kind, name and architecture identify it.
+/// A bundle, an OS image or an agent. Its kind, name and architecture identify it.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Artifact {
     #[prost(enumeration = "artifact::Kind", tag = "1")]
     pub kind: i32,
-    /// The Kubernetes version of a bundle, such as v1.34.3, or the DNS-1123 label of an OS image.
+    /// The Kubernetes version of a bundle, such as v1.34.3, the DNS-1123 label of an OS image, or an
+    /// agent's version.
     #[prost(string, tag = "2")]
     pub name: ::prost::alloc::string::String,
     /// Either x86_64 or aarch64.
@@ -13179,6 +13278,8 @@ pub mod artifact {
         Bundle = 1,
         /// A kernel, an initramfs and a disk image.
         OsImage = 2,
+        /// A signed agent. Adding one deletes the other versions that no operation needs.
+        Agent = 3,
     }
     impl Kind {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -13190,6 +13291,7 @@ pub mod artifact {
                 Self::Unspecified => "Unspecified",
                 Self::Bundle => "Bundle",
                 Self::OsImage => "OsImage",
+                Self::Agent => "Agent",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -13198,6 +13300,7 @@ pub mod artifact {
                 "Unspecified" => Some(Self::Unspecified),
                 "Bundle" => Some(Self::Bundle),
                 "OsImage" => Some(Self::OsImage),
+                "Agent" => Some(Self::Agent),
                 _ => None,
             }
         }

@@ -2742,6 +2742,7 @@ impl serde::Serialize for artifact::Kind {
             Self::Unspecified => "Unspecified",
             Self::Bundle => "Bundle",
             Self::OsImage => "OsImage",
+            Self::Agent => "Agent",
         };
         serializer.serialize_str(variant)
     }
@@ -2756,6 +2757,7 @@ impl<'de> serde::Deserialize<'de> for artifact::Kind {
             "Unspecified",
             "Bundle",
             "OsImage",
+            "Agent",
         ];
 
         struct GeneratedVisitor;
@@ -2799,6 +2801,7 @@ impl<'de> serde::Deserialize<'de> for artifact::Kind {
                     "Unspecified" => Ok(artifact::Kind::Unspecified),
                     "Bundle" => Ok(artifact::Kind::Bundle),
                     "OsImage" => Ok(artifact::Kind::OsImage),
+                    "Agent" => Ok(artifact::Kind::Agent),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -4876,6 +4879,9 @@ impl serde::Serialize for Cluster {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Cluster", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -4984,6 +4990,9 @@ impl serde::Serialize for Cluster {
         if let Some(v) = self.etcd_majority.as_ref() {
             struct_ser.serialize_field("etcdMajority", v)?;
         }
+        if true {
+            struct_ser.serialize_field("userBindingsFailed", &self.user_bindings_failed)?;
+        }
         struct_ser.end()
     }
 }
@@ -5048,6 +5057,8 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             "resourceVersion",
             "etcd_majority",
             "etcdMajority",
+            "user_bindings_failed",
+            "userBindingsFailed",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -5087,6 +5098,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
             Restore,
             ResourceVersion,
             EtcdMajority,
+            UserBindingsFailed,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -5143,6 +5155,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             "restore" => Ok(GeneratedField::Restore),
                             "resourceVersion" | "resource_version" => Ok(GeneratedField::ResourceVersion),
                             "etcdMajority" | "etcd_majority" => Ok(GeneratedField::EtcdMajority),
+                            "userBindingsFailed" | "user_bindings_failed" => Ok(GeneratedField::UserBindingsFailed),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -5197,6 +5210,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                 let mut restore__ = None;
                 let mut resource_version__ = None;
                 let mut etcd_majority__ = None;
+                let mut user_bindings_failed__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -5425,6 +5439,12 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                             }
                             etcd_majority__ = map_.next_value()?;
                         }
+                        GeneratedField::UserBindingsFailed => {
+                            if user_bindings_failed__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("userBindingsFailed"));
+                            }
+                            user_bindings_failed__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Cluster {
@@ -5463,6 +5483,7 @@ impl<'de> serde::Deserialize<'de> for Cluster {
                     restore: restore__,
                     resource_version: resource_version__.unwrap_or_default(),
                     etcd_majority: etcd_majority__,
+                    user_bindings_failed: user_bindings_failed__.unwrap_or_default(),
                 })
             }
         }
@@ -20566,6 +20587,7 @@ impl serde::Serialize for problem::Kind {
             Self::NotReady => "NotReady",
             Self::NoNetworkPlugin => "NoNetworkPlugin",
             Self::Locked => "Locked",
+            Self::UserBindingsOutdated => "UserBindingsOutdated",
             Self::Failed => "Failed",
             Self::InstallFailing => "InstallFailing",
             Self::PreflightFailing => "PreflightFailing",
@@ -20619,6 +20641,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "NotReady",
             "NoNetworkPlugin",
             "Locked",
+            "UserBindingsOutdated",
             "Failed",
             "InstallFailing",
             "PreflightFailing",
@@ -20701,6 +20724,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "NotReady" => Ok(problem::Kind::NotReady),
                     "NoNetworkPlugin" => Ok(problem::Kind::NoNetworkPlugin),
                     "Locked" => Ok(problem::Kind::Locked),
+                    "UserBindingsOutdated" => Ok(problem::Kind::UserBindingsOutdated),
                     "Failed" => Ok(problem::Kind::Failed),
                     "InstallFailing" => Ok(problem::Kind::InstallFailing),
                     "PreflightFailing" => Ok(problem::Kind::PreflightFailing),
@@ -26918,6 +26942,9 @@ impl serde::Serialize for Status {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Status", len)?;
         if true {
             struct_ser.serialize_field("fleet", &self.fleet)?;
@@ -27013,6 +27040,9 @@ impl serde::Serialize for Status {
         if let Some(v) = self.verdict.as_ref() {
             struct_ser.serialize_field("verdict", v)?;
         }
+        if true {
+            struct_ser.serialize_field("skewedAgents", &self.skewed_agents)?;
+        }
         struct_ser.end()
     }
 }
@@ -27066,6 +27096,8 @@ impl<'de> serde::Deserialize<'de> for Status {
             "user_clusters",
             "userClusters",
             "verdict",
+            "skewed_agents",
+            "skewedAgents",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -27098,6 +27130,7 @@ impl<'de> serde::Deserialize<'de> for Status {
             Backups,
             UserClusters,
             Verdict,
+            SkewedAgents,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -27147,6 +27180,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                             "backups" => Ok(GeneratedField::Backups),
                             "userClusters" | "user_clusters" => Ok(GeneratedField::UserClusters),
                             "verdict" => Ok(GeneratedField::Verdict),
+                            "skewedAgents" | "skewed_agents" => Ok(GeneratedField::SkewedAgents),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -27194,6 +27228,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                 let mut backups__ = None;
                 let mut user_clusters__ = None;
                 let mut verdict__ = None;
+                let mut skewed_agents__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Fleet => {
@@ -27378,6 +27413,15 @@ impl<'de> serde::Deserialize<'de> for Status {
                             }
                             verdict__ = map_.next_value()?;
                         }
+                        GeneratedField::SkewedAgents => {
+                            if skewed_agents__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("skewedAgents"));
+                            }
+                            skewed_agents__ = Some(
+                                map_.next_value::<std::collections::BTreeMap<_, ::pbjson::private::NumberDeserialize<u32>>>()?
+                                    .into_iter().map(|(k,v)| (k, v.0)).collect()
+                            );
+                        }
                     }
                 }
                 Ok(Status {
@@ -27409,6 +27453,7 @@ impl<'de> serde::Deserialize<'de> for Status {
                     backups: backups__,
                     user_clusters: user_clusters__.unwrap_or_default(),
                     verdict: verdict__,
+                    skewed_agents: skewed_agents__.unwrap_or_default(),
                 })
             }
         }
@@ -29348,6 +29393,132 @@ impl<'de> serde::Deserialize<'de> for TransferLeaderResponse {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.TransferLeaderResponse", FIELDS, GeneratedVisitor)
+    }
+}
+impl serde::Serialize for UpgradeAgentsRequest {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.UpgradeAgentsRequest", len)?;
+        if true {
+            struct_ser.serialize_field("requestId", &self.request_id)?;
+        }
+        if true {
+            struct_ser.serialize_field("nodes", &self.nodes)?;
+        }
+        if true {
+            struct_ser.serialize_field("version", &self.version)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for UpgradeAgentsRequest {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "request_id",
+            "requestId",
+            "nodes",
+            "version",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            RequestId,
+            Nodes,
+            Version,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
+                            "nodes" => Ok(GeneratedField::Nodes),
+                            "version" => Ok(GeneratedField::Version),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = UpgradeAgentsRequest;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.UpgradeAgentsRequest")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<UpgradeAgentsRequest, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut request_id__ = None;
+                let mut nodes__ = None;
+                let mut version__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::RequestId => {
+                            if request_id__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("requestId"));
+                            }
+                            request_id__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Nodes => {
+                            if nodes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodes"));
+                            }
+                            nodes__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Version => {
+                            if version__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("version"));
+                            }
+                            version__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(UpgradeAgentsRequest {
+                    request_id: request_id__.unwrap_or_default(),
+                    nodes: nodes__.unwrap_or_default(),
+                    version: version__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.UpgradeAgentsRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for UpgradeClusterRequest {

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+pub use crate::agent::{AgentCommand, AgentUpgradeArgs};
 pub use crate::artifact::DeleteOptions;
 pub use crate::audit::args::{AuditCommand, ListAuditArgs, VerifyAuditArgs};
 pub use crate::backup::args::{
@@ -226,6 +227,9 @@ pub enum Command {
     /// Upload, list and delete OS images for network boot and disk installation
     #[command(subcommand)]
     OsImage(OsImageCommand),
+    /// Upgrade the agents on the machines
+    #[command(subcommand)]
+    Agent(AgentCommand),
     /// Print a shell completion script
     Completion(CompletionArgs),
     /// Generate the man pages for muster and muster-agent

@@ -43,6 +43,41 @@ pub(crate) struct Local {
     pub(crate) locations: Vec<(PathBuf, u64)>,
 }
 
+/// The files of an artifact that is not an archive.
+pub(crate) struct ArtifactFiles {
+    kind: ArtifactKind,
+    files: Vec<ArtifactFile>,
+    locations: Vec<(PathBuf, u64)>,
+}
+
+impl ArtifactFiles {
+    /// Computes the digests of an artifact's files, each of which is at `path(NAME)`.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub(crate) fn read(kind: ArtifactKind, path: impl Fn(&str) -> PathBuf) -> Result<Self, Failure> {
+        let (mut files, mut locations) = (Vec::new(), Vec::new());
+        for name in kind.file_names() {
+            let path = path(name);
+            let unread = |error| Failure::new(Exit::Invalid, format!("cannot read {}: {error}", path.display()));
+            let (sha256, size) = File::open(&path).and_then(sha256).map_err(unread)?;
+            files.push(ArtifactFile { name: (*name).to_owned(), sha256, size, ..ArtifactFile::default() });
+            locations.push((path, 0));
+        }
+        Ok(Self { kind, files, locations })
+    }
+
+    /// Completes the artifact with its identity.
+    ///
+    /// # Errors
+    /// Fails if the artifact is invalid.
+    pub(crate) fn named(self, name: String, architecture: String) -> Result<Local, Failure> {
+        let Self { kind, files, locations } = self;
+        let artifact = Artifact { kind, name, architecture, files, images: Vec::new() };
+        faults(&artifact).map_or(Ok(Local { artifact, locations }), |faults| Err(Failure::new(Exit::Invalid, faults)))
+    }
+}
+
 /// Reads `content` to its end. Returns its SHA-256 in hexadecimal, and its size in bytes.
 ///
 /// # Errors
@@ -65,7 +100,7 @@ pub(crate) fn faults(artifact: &Artifact) -> Option<String> {
     (!faults.is_empty()).then(|| plain(&faults.join("; ")))
 }
 
-/// Uploads the files that the server lacks, and then records the artifact.
+/// Checks that the servers accept an artifact, uploads it, and prints the result.
 ///
 /// # Errors
 /// Fails if the servers refuse the artifact or a transfer fails. The same call then resumes it.
@@ -77,8 +112,30 @@ pub(crate) async fn upload(
 ) -> Result<(), Failure> {
     let artifact = &local.artifact;
     let existing = add(artifact, replace, true, session).await?;
+    let stored = store(local, replace, session, console).await?;
+    let outcome = match (existing.uploaded.is_some(), existing.servers.is_empty()) {
+        (false, _) => "uploaded",
+        (true, true) => "files restored",
+        (true, false) => "unchanged",
+    };
+    let message = format!("{artifact}: {outcome}, {}", HumanBytes(artifact.bytes()));
+    let name = stored.name();
+    console.print_result(v1::Artifact::LIST, &v1::ArtifactList { items: vec![stored] }, &name, &message)
+}
+
+/// Uploads the files that the server lacks, and then records the artifact.
+///
+/// # Errors
+/// See [`upload`].
+pub(crate) async fn store(
+    local: &Local,
+    replace: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<v1::Artifact, Failure> {
+    let artifact = &local.artifact;
     let mut restarts = 0;
-    let stored = loop {
+    loop {
         let attempt = async {
             for (file, location) in artifact.files.iter().zip(&local.locations) {
                 send(file, location, session, console).await?;
@@ -86,7 +143,7 @@ pub(crate) async fn upload(
             add(artifact, replace, false, session).await
         };
         match attempt.await {
-            Ok(stored) => break stored,
+            Ok(stored) => return Ok(stored),
             Err(failure) if restarts < RESTARTS_MAX && is_fixed_by_restart(&failure) => {
                 console.info(&format!("{}; resuming", failure.message));
                 restarts += 1;
@@ -96,15 +153,7 @@ pub(crate) async fn upload(
             }
             Err(failure) => return Err(failure),
         }
-    };
-    let outcome = match (existing.uploaded.is_some(), existing.servers.is_empty()) {
-        (false, _) => "uploaded",
-        (true, true) => "files restored",
-        (true, false) => "unchanged",
-    };
-    let message = format!("{artifact}: {outcome}, {}", HumanBytes(artifact.bytes()));
-    let name = stored.name();
-    console.print_result(v1::Artifact::LIST, &v1::ArtifactList { items: vec![stored] }, &name, &message)
+    }
 }
 
 fn is_fixed_by_restart(failure: &Failure) -> bool {
@@ -197,11 +246,16 @@ const fn wire_kind(kind: ArtifactKind) -> Kind {
     match kind {
         ArtifactKind::Bundle => Kind::Bundle,
         ArtifactKind::OsImage => Kind::OsImage,
+        ArtifactKind::Agent => Kind::Agent,
     }
 }
 
 fn kind(artifact: &v1::Artifact) -> ArtifactKind {
-    if artifact.kind() == Kind::OsImage { ArtifactKind::OsImage } else { ArtifactKind::Bundle }
+    match artifact.kind() {
+        Kind::OsImage => ArtifactKind::OsImage,
+        Kind::Agent => ArtifactKind::Agent,
+        Kind::Bundle | Kind::Unspecified => ArtifactKind::Bundle,
+    }
 }
 
 impl Item for v1::Artifact {

@@ -167,6 +167,7 @@ pub(crate) async fn call(
         Command::Audit(command) => audit::run(&command, session, console).await,
         Command::Backup(args) => backup::run(&args, session, console).await,
         Command::Bundle(command) => Box::pin(bundle::run(command, session, console)).await,
+        Command::Agent(command) => Box::pin(crate::agent::run(command, session, cluster, console)).await,
         Command::OsImage(command) => Box::pin(os_image::run(command, session, console)).await,
         Command::Cluster(command) => cluster::run(command, session, cluster, console).await,
         Command::JoinCommand(args) => join_command::run(&args, session, cluster, console).await,

@@ -26,6 +26,7 @@
 //! # Ok::<(), clap::Error>(())
 //! ```
 
+mod agent;
 pub mod args;
 mod artifact;
 mod audit;

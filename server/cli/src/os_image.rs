@@ -6,9 +6,9 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use muster_cluster::artifact::{Artifact, ArtifactFile, ArtifactKind, KERNEL, parse_architecture};
+use muster_cluster::artifact::{ArtifactKind, KERNEL, parse_architecture};
 
-use crate::artifact::{self, DeleteOptions, Local};
+use crate::artifact::{self, ArtifactFiles, DeleteOptions, Local};
 use crate::client::Session;
 use crate::console::Console;
 use crate::exit::{Exit, Failure};
@@ -62,16 +62,9 @@ pub(crate) async fn run(command: OsImageCommand, session: &Session, console: &mu
 /// Computes the digests of the image's files in `directory`.
 fn open(name: String, directory: &Path, arch: Option<String>, console: &Console) -> Result<Local, Failure> {
     let _spinner = console.spinner("computing digests");
-    let (kind, mut files, mut locations) = (ArtifactKind::OsImage, Vec::new(), Vec::new());
-    for name in kind.file_names() {
-        let path = directory.join(name);
-        let (sha256, size) = File::open(&path).and_then(artifact::sha256).map_err(|error| {
-            Failure::new(Exit::Invalid, format!("cannot read {}: {error}", path.display()))
-                .with_next("build the image with deploy/image/build.sh")
-        })?;
-        files.push(ArtifactFile { name: (*name).to_owned(), sha256, size, ..ArtifactFile::default() });
-        locations.push((path, 0));
-    }
+    let files = ArtifactFiles::read(ArtifactKind::OsImage, |name| directory.join(name));
+    let files =
+        files.map_err(|failure| failure.with_next("get an image as docs/provisioning/empty-rack.md describes"))?;
     let invalid = |problem: String| Failure::new(Exit::Invalid, problem);
     let architecture = match (arch, kernel_architecture(&directory.join(KERNEL)).map_err(Failure::invalid)?) {
         (Some(given), Some(found)) if given != found => Err(format!("{KERNEL} is a kernel for {found}, not {given}")),
@@ -79,8 +72,7 @@ fn open(name: String, directory: &Path, arch: Option<String>, console: &Console)
         (None, Some(found)) => Ok(found.to_owned()),
         (None, None) => Err(format!("cannot determine the architecture of {KERNEL}: pass --arch")),
     };
-    let artifact = Artifact { kind, name, architecture: architecture.map_err(invalid)?, files, images: Vec::new() };
-    artifact::faults(&artifact).map_or(Ok(Local { artifact, locations }), |faults| Err(invalid(faults)))
+    files.named(name, architecture.map_err(invalid)?)
 }
 
 /// Returns the architecture in the header of the kernel at `path`, or `None` for an unknown format.

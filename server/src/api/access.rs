@@ -26,8 +26,8 @@ pub enum Listener {
 pub enum Reach {
     /// The fleet. Users who are limited to some clusters may not call the RPC.
     Fleet,
-    /// Whom the fleet trusts: its servers and issuers. Either could extend the caller's access, so that must cover the
-    /// fleet and must not expire.
+    /// Whom the fleet trusts: its servers, its issuers and its keys. Each could extend the caller's access, so that must
+    /// cover the fleet and must not expire.
     Trust,
     /// The caller's clusters, or the caller's own account. The handler enforces the limit; see
     /// `admin::confine`.
@@ -59,6 +59,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (NODES, Viewer, Own, "ListNodes FollowLogs"),
     (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
     (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk ReadUnitLog"),
+    (NODES, Admin, Fleet, "UpgradeAgents"),
     (POWER, Viewer, Own, "ListBmcs"),
     (POWER, Admin, Own, "GetPowerState RequestPower"),
     // A BMC controls a machine, which may be another cluster's.
@@ -84,7 +85,8 @@ const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
     (USERS, Admin, Trust, "ApplyIssuer DeleteIssuer"),
     (FLEET, Viewer, Own, "GetStatus Watch ListEvents WatchEvents"),
     (FLEET, Viewer, Fleet, "ExportAudit GetCaStatus GetSeal"),
-    (FLEET, Admin, Fleet, "TakeBackup RunScheduledBackup RotateCa FinishCaRotation RotateDataKey"),
+    (FLEET, Admin, Trust, "TakeBackup"),
+    (FLEET, Admin, Fleet, "RunScheduledBackup RotateCa FinishCaRotation RotateDataKey"),
     // All clusters share the artifacts, and machines run their files as root.
     (ARTIFACTS, Viewer, Own, "ListArtifacts"),
     (ARTIFACTS, Admin, Fleet, "UploadArtifactFile AddArtifact DeleteArtifact"),

@@ -207,6 +207,10 @@ muster_proto::impl_service!(
             maintenance::api::nodes(&self.server, confine(&self.server, request)?).await
         }
 
+        async fn upgrade_agents(&self, request: Request<UpgradeAgentsRequest>) -> RpcResult<OperationList> {
+            maintenance::api::upgrade_agents(&self.server, request).await
+        }
+
         async fn follow_logs(&self, request: Request<FollowLogsRequest>) -> RpcResult<ResponseStream<LogLine>> {
             logs::follow(&self.server, confine(&self.server, request)?)
         }

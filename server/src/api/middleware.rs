@@ -147,7 +147,7 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
         )),
         Some(_) if needed.reach == Reach::Trust && server.remaining_access_ms(&peer.spiffe.to_string()).is_some() => {
             Some(Status::permission_denied(
-                "your access expires, so you may not add servers or change issuers; root on a voter's host can",
+                "your access expires, so you may not add servers, change issuers or download a backup; root on a voter's host can",
             ))
         }
         Some((role, _)) if role >= needed.role => {

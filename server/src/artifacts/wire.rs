@@ -15,6 +15,7 @@ pub(super) fn render(state: &State, stored: &StoredArtifact) -> v1::Artifact {
     let kind = match artifact.kind {
         ArtifactKind::Bundle => Kind::Bundle,
         ArtifactKind::OsImage => Kind::OsImage,
+        ArtifactKind::Agent => Kind::Agent,
     };
     let voters = state.servers_with_approval_status(ServerStatus::Voter).count();
     v1::Artifact {
@@ -46,6 +47,7 @@ pub(super) fn parse_kind(kind: Kind) -> Result<ArtifactKind, OperationError> {
     match kind {
         Kind::Bundle => Ok(ArtifactKind::Bundle),
         Kind::OsImage => Ok(ArtifactKind::OsImage),
-        Kind::Unspecified => Err(OperationError::invalid("kind", "must be Bundle or OsImage")),
+        Kind::Agent => Ok(ArtifactKind::Agent),
+        Kind::Unspecified => Err(OperationError::invalid("kind", "must be Bundle, OsImage or Agent")),
     }
 }

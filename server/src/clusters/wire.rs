@@ -69,7 +69,16 @@ pub fn for_verdict(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let (version, endpoint) = (cluster.spec.kubernetes.version.clone(), cluster.spec.kubernetes.endpoint.clone());
     let kubernetes = Some(WireKubernetes { version, endpoint, ..WireKubernetes::default() });
     let spec = WireSpec { name: cluster.spec.name.clone(), kubernetes, ..WireSpec::default() };
-    Wire { spec: Some(spec), ..render_status(state, cluster, now_ms) }
+    let mut wire = Wire { spec: Some(spec), ..render_status(state, cluster, now_ms) };
+    // The verdict would attribute the failure to a running rollout.
+    if cluster.maintenance.running().is_none()
+        && wire.maintenance.as_ref().is_none_or(|it| it.stopped.is_empty())
+        && let Some(operation) = crate::operations::wire::stopped_by_job(state, &cluster.id, now_ms)
+    {
+        let maintenance = wire.maintenance.get_or_insert_default();
+        (maintenance.stopped, maintenance.next) = (operation.stopped, operation.next);
+    }
+    wire
 }
 
 fn with_spec(status: Wire, spec: &ClusterSpec) -> Wire {
@@ -117,6 +126,7 @@ fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
             None => String::new(),
         },
         etcd: cluster.etcd.as_ref().map(etcd::render),
+        user_bindings_failed: cluster.user_bindings == Some(muster_state::users::bindings::BoundUsers::FAILED),
         etcd_majority: state.etcd_majority(cluster).map(|majority| EtcdMajority {
             domain: format!("{}={}", cluster.spec.maintenance_domain, majority.domain),
             nodes: majority.nodes,

@@ -38,6 +38,8 @@ use crate::{nodes, servers::raft_group};
 /// The maximum number of networks that `muster status` lists in its warning about networks with too
 /// many unapproved machines.
 const LISTED_FULL_NETWORKS_MAX: usize = 16;
+/// The maximum number of agent versions in the overview. Machines choose what they report.
+const LISTED_VERSIONS_MAX: usize = 16;
 
 pub(crate) async fn get(server: &Server, request: &Request<GetStatusRequest>) -> RpcResult<Overview> {
     let scope = scope(server, request)?;
@@ -102,6 +104,7 @@ pub(crate) fn from_state(state: &State, now_ms: u64, cluster: &str, scope: &User
         server_time: timestamp(now_ms),
         nodes: nodes_by_phase(state, cluster, scope),
         connected_agents: count(connected.count()),
+        skewed_agents: skewed_agents(state, scope).into_iter().take(LISTED_VERSIONS_MAX).collect(),
         tokens_live: tokens_live(state, now_ms, scope),
         certificates: certificates(state, scope),
         state_version: state.version.0.into(),
@@ -164,4 +167,14 @@ fn certificates(state: &State, scope: &UserScope) -> Vec<CertificateExpiry> {
     let clusters =
         clusters.map(|(cluster, ca)| expiry(format!("{}/{}", cluster.spec.name, ca.name), Some(ca.not_after_ms)));
     root.chain(intermediates).chain(clusters).collect()
+}
+
+/// Counts the agents of each version that differs from this server's.
+fn skewed_agents(state: &State, scope: &UserScope) -> BTreeMap<String, u32> {
+    let (own, mut counts) = (program::version(), BTreeMap::new());
+    let differs = |node: &&Node| !node.agent_version.is_empty() && node.agent_version != own;
+    for node in state.nodes.values().filter(differs).filter(|node| scope.includes_node(state, node)) {
+        *counts.entry(muster_cluster::claim::word(&node.agent_version)).or_default() += 1;
+    }
+    counts
 }

@@ -31,7 +31,7 @@ use muster_kubeadm::controller_rbac;
 const PROPAGATION: (Duration, usize) = (Duration::from_millis(100), 50);
 
 /// The query parameters that set the field manager for server-side apply.
-const OWNER: &str = "fieldManager=muster&force=true";
+pub(super) const OWNER: &str = "fieldManager=muster&force=true";
 
 /// Returns the RBAC objects that grant the cluster's bootstrap tokens their permissions.
 ///

@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep_until};
 use super::{
     access::{self, Identity},
     error::LinkError,
-    http_calls::{find, items, raw},
-    rbac_install::{path, put_all},
+    http_calls::{find, items, raw, send_for_metadata},
+    rbac_install::{OWNER, path},
     task::Shared,
 };
 use crate::users::cluster_certificate::binding;
@@ -33,15 +33,20 @@ pub(super) async fn reconcile(shared: &Shared) {
     let (store, id) = (&shared.server.store, &shared.id);
     let (mut cluster, mut fleet) = (store.watch_cluster_record(id), store.watch_fleet());
     let read = || (store.read(|state| state.bound_users(id)), shared.client.lock().is_some());
-    let mut has_failed = false;
+    let mut last_error = None;
     loop {
         let inputs = read();
         if let (Some(users), _) = &inputs {
-            let failure = Box::pin(update(shared, users)).await.err();
-            if let Some(err) = failure.as_ref().filter(|_| !has_failed) {
+            let error = Box::pin(update(shared, users)).await.err().map(|error| error.to_string());
+            if let Some(err) = error.as_ref().filter(|_| error != last_error) {
                 tracing::warn!(cluster = %id, %err, "failed to update the role bindings of Muster's users; retrying");
             }
-            has_failed = failure.is_some();
+            // Bindings that were last seen to be right are only unknown, and the link's own condition shows that.
+            if last_error.is_some() && error.is_some() && !store.read(|state| state.are_bindings_current(id)) {
+                // The next check repeats this.
+                drop(record(shared, BoundUsers::FAILED).await);
+            }
+            last_error = error;
         }
         let next_check = Instant::now() + CHECK_INTERVAL;
         while read() == inputs {
@@ -57,20 +62,30 @@ pub(super) async fn reconcile(shared: &Shared) {
 async fn update(shared: &Shared, users: &BoundUsers) -> Result<(), LinkError> {
     let routine = shared.client.lock().clone();
     // The link's identity can at most read the bindings.
-    if let Some(client) = routine
-        && differences(&client, users).await.is_ok_and(|found| found.is_empty())
-    {
+    let seen = match routine {
+        Some(client) => differences(&client, users).await.ok(),
+        None => None,
+    };
+    if seen.as_ref().is_some_and(Vec::is_empty) {
         return record(shared, users.digest()).await;
     }
-    let cluster = Box::new(shared.server.cluster(&shared.id)?);
-    let client = access::connect(&shared.server, &cluster, Identity::Administrator("binding Muster's users")).await?;
-    let mut outcome = Ok(());
-    for (found, wanted) in differences(&client, users).await? {
-        // A failure of one binding must not delay the other.
-        outcome = outcome.and(replace(&client, found, wanted).await);
+    let mut has_seen_difference = seen.is_some();
+    let write = async {
+        let cluster = Box::new(shared.server.cluster(&shared.id)?);
+        let client =
+            access::connect(&shared.server, &cluster, Identity::Administrator("binding Muster's users")).await?;
+        let mut outcome = Ok(());
+        for (found, wanted) in differences(&client, users).await? {
+            has_seen_difference = true;
+            // A failure of one binding must not delay the other.
+            outcome = outcome.and(replace(&client, found, wanted).await);
+        }
+        outcome
+    };
+    let outcome: Result<(), LinkError> = write.await;
+    if outcome.is_ok() || has_seen_difference {
+        record(shared, if outcome.is_ok() { users.digest() } else { BoundUsers::FAILED }).await?;
     }
-    // No set of users has the default digest, so the bindings then count as outdated.
-    record(shared, if outcome.is_ok() { users.digest() } else { Digest::default() }).await?;
     outcome
 }
 
@@ -93,7 +108,10 @@ async fn replace(client: &Client, found: Option<Value>, wanted: Value) -> Result
     if found.is_some_and(|it| it["roleRef"] != wanted["roleRef"]) {
         raw(client, Method::DELETE, &path(&wanted), None).await?;
     }
-    put_all(client, &[wanted]).await.map_err(LinkError::failing)
+    let (path, body) = (format!("{}?{OWNER}", path(&wanted)), Some(("application/apply-patch+yaml", &wanted)));
+    let answer = send_for_metadata(client, Method::PATCH, &path, body).await?;
+    // A binding holds no secret, so the message may be logged. It names the admission policy or webhook.
+    if answer.is_ok() { Ok(()) } else { Err(LinkError::failing(answer.message())) }
 }
 
 async fn record(Shared { server, id, .. }: &Shared, digest: Digest) -> Result<(), LinkError> {

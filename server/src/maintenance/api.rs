@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use muster_cluster::release::Release;
 use muster_proto::admin::v1::{
     Cluster, MaintainNodesRequest, MaintenanceRequest, OperationList, RolloutOptions as WireOptions, RolloutPlan,
-    UpgradeClusterRequest, UpgradeRelease, rollout_plan::Step,
+    UpgradeAgentsRequest, UpgradeClusterRequest, UpgradeRelease, rollout_plan::Step,
 };
 use muster_state::{
-    ClusterId, State,
-    command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, StartRollout},
+    ClusterId, NodeId, State,
+    command::{ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction, StartRollout, UpgradeAgents},
     maintenance::record::RolloutOptions,
 };
 use tonic::{Request, Response, Status};
@@ -72,12 +72,25 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
     let (request, body) = read_mutation(server, request)?;
     let unknown = |_| OperationError::invalid("action", "is not known to this server");
     let action: NodeAction = body.action().as_str_name().parse().map_err(unknown)?;
-    let find = |text: &String| server.store.read(|state| resolve::node_id(state, "nodes", text));
-    let nodes = body.nodes.iter().map(find).collect::<Result<BTreeSet<_>, _>>()?;
+    let nodes = resolve_nodes(server, &body.nodes)?;
     let drain = super::wire::parse_drain_options(body.drain)?;
     let command = MaintainNodes { nodes, action, drain, now: body.now };
     server.store.propose_for(request.clone(), command).await?;
     Ok(operations::api::response(server, &request))
+}
+
+pub(crate) async fn upgrade_agents(
+    server: &Server,
+    request: Request<UpgradeAgentsRequest>,
+) -> RpcResult<OperationList> {
+    let (request, body) = read_mutation(server, request)?;
+    let command = UpgradeAgents { nodes: resolve_nodes(server, &body.nodes)?, version: body.version };
+    server.store.propose_for(request.clone(), command).await?;
+    Ok(operations::api::response(server, &request))
+}
+
+fn resolve_nodes(server: &Server, nodes: &[String]) -> Result<BTreeSet<NodeId>, OperationError> {
+    nodes.iter().map(|text| server.store.read(|state| resolve::node_id(state, "nodes", text))).collect()
 }
 
 fn parse(server: &Server, body: UpgradeClusterRequest) -> Result<StartRollout, Status> {

@@ -3,6 +3,7 @@
 
 mod addon_changes;
 mod blocking_pods;
+mod dns;
 pub(crate) mod drain;
 pub(crate) mod encryption;
 pub(crate) mod gates;
@@ -12,19 +13,22 @@ pub(crate) mod preflight;
 pub(crate) mod probe;
 pub(crate) mod publish;
 
-use std::{convert::Infallible, time::Duration};
+use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
+use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
+use muster_cluster::maintenance::drain::{Drained, NAMES_MAX};
 use muster_state::{
-    ClusterId,
+    ClusterId, State,
     command::{RecordDrain, RecordInspection},
     maintenance::{MaintenancePlan, record::Step},
 };
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use crate::ca_rotation::kubernetes::why_publication_waits;
 use crate::context::Server;
-use crate::kubernetes::{error::LinkError, etcd::Observer, nodes::NodeCache};
+use crate::kubernetes::{error::LinkError, etcd::Observer, http_calls::list, nodes::NodeCache};
 
 /// The minimum interval between plans. Planning reads every node of the cluster, so one plan covers a
 /// burst of changes.
@@ -43,6 +47,7 @@ pub(crate) async fn reconcile(
     let store = &server.store;
     let (mut watch, mut etcd) = (store.watch_cluster(id), Observer::new(server, id));
     let (mut next_plan, mut reader) = (Instant::now(), drain::NodeReader::new(cache));
+    let mut spreader = dns::Spreader::default();
     loop {
         if Instant::now() >= next_plan {
             let interval = Box::pin(plan::plan_automatically(server, id)).await?;
@@ -71,8 +76,11 @@ pub(crate) async fn reconcile(
             continue;
         };
         if let Some((sync, leaving)) = sync {
-            let result =
-                Box::pin(drain::sync(client, &sync, &leaving, &mut reader)).await.map_err(|error| error.to_string());
+            let result = async {
+                let found = Box::pin(drain::sync(client, &sync, &leaving, &mut reader)).await?;
+                Box::pin(observe_dns(client, server, id, &mut spreader, found)).await
+            };
+            let result = result.await.map_err(|error: LinkError| error.to_string());
             store.propose(RecordDrain { cluster: id.clone(), sync, started_ms, result }).await?;
         }
         if inspects {
@@ -86,4 +94,37 @@ pub(crate) async fn reconcile(
         sleep(BUSY_INTERVAL).await;
         let _ = timeout_at(next_poll, watch.changed()).await;
     }
+}
+
+/// Adds to `found` the Nodes with a DNS replica during a CA rotation, and what its next pass waits for until they are spread.
+async fn observe_dns(
+    client: &Client,
+    server: &Server,
+    id: &ClusterId,
+    spreader: &mut dns::Spreader,
+    mut found: Drained,
+) -> Result<Drained, LinkError> {
+    let (store, now_ms) = (&server.store, server.store.now_ms());
+    let rotation = store.read(|state| {
+        let cluster = state.clusters.get(id).filter(|it| it.rolling_rotation().is_some())?;
+        Some((cluster.maintenance.running()?.run, cluster.spreads_dns()))
+    });
+    let Some((run, spreads)) = rotation else { return Ok(found) };
+    let replicas = list::<Pod>(client, &pod::dns_replicas()).await?;
+    let held = |state: &State| {
+        // Without a controller manager, an evicted replica stays an endpoint.
+        let restarted = state
+            .clusters
+            .get(id)
+            .filter(|it| !it.maintenance.gate.leases.is_empty() || state.exclusive_job(id).is_some());
+        restarted
+            .map(|cluster| state.lease_wait(cluster).to_string())
+            .or_else(|| why_publication_waits(state, id, now_ms))
+    };
+    if spreads && found.addons.is_none() {
+        found.addons = spreader.step(client, run, &replicas, || store.read(held)).await?;
+    }
+    let nodes = replicas.iter().filter(|it| !pod::is_terminating(it)).map(pod::node_name).filter(|it| !it.is_empty());
+    found.dns_nodes = BTreeSet::from_iter(nodes).into_iter().take(NAMES_MAX).map(str::to_owned).collect();
+    Ok(found)
 }

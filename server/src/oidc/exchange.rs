@@ -341,7 +341,8 @@ impl<'a> Client<'a> {
         })?;
         let SignedToken { mut claims, subject, digest } = token;
         self.complete_claims(&mut claims, tokens).await?;
-        let (role, scope) = rules::access(spec, &claims).ok_or(Rejection::NoMatchingRule)?;
+        let access = server.store.read(|state| rules::access(spec, &claims, |id| state.clusters.contains_key(id)));
+        let (role, scope) = access.ok_or(Rejection::NoMatchingRule)?;
         let budget = server.budgets.sign_ins.take(&format!("{}:{subject}", self.name), std::time::Instant::now());
         budget.map_err(|_| ExchangeError::RateLimited)?;
         let name = user_name(&claims, &key.digest);

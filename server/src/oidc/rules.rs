@@ -34,9 +34,14 @@ pub(super) fn validate(spec: &IssuerSpec, rule: &AccessRule) -> Result<(), Strin
     Ok(())
 }
 
-/// Returns the access for `claims`, or `None` if no rule matches.
-pub(super) fn access(spec: &IssuerSpec, claims: &Value) -> Option<(UserRole, UserScope)> {
-    let mut matching = spec.rules.iter().filter(|rule| matches(spec, rule, claims));
+/// Returns the access for `claims`, or `None` if no rule matches. A rule is void once none of its clusters `exists`.
+pub(super) fn access(
+    spec: &IssuerSpec,
+    claims: &Value,
+    exists: impl Fn(&muster_state::ClusterId) -> bool,
+) -> Option<(UserRole, UserScope)> {
+    let grants = |rule: &&AccessRule| rule.scope.is_fleet() || rule.scope.clusters().any(&exists);
+    let mut matching = spec.rules.iter().filter(grants).filter(|rule| matches(spec, rule, claims));
     let first = matching.next()?;
     let scopes: Vec<_> =
         matching.filter(|rule| rule.role >= first.role).chain([first]).map(|rule| &rule.scope).collect();

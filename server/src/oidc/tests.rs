@@ -90,7 +90,9 @@ fn rules_never_combine_the_role_of_one_with_the_clusters_of_a_weaker_one() {
         rule(json!({ "groups": "staff" }), UserRole::Viewer, UserScope::Fleet),
     ];
     let spec = IssuerSpec { client_id: Some("us".into()), rules, ..IssuerSpec::default() };
-    let access = |groups: Value| rules::access(&spec, &json!({ "groups": groups }));
+    let access = |groups: Value| rules::access(&spec, &json!({ "groups": groups }), |_| true);
+    let after_deletion = rules::access(&spec, &json!({ "groups": ["a", "staff"] }), |_| false);
+    assert_eq!(after_deletion, Some((UserRole::Viewer, UserScope::Fleet)));
     assert_eq!(access(json!(["staff", "b", "a"])), Some((UserRole::Admin, scope(&["a", "b"]))));
     assert_eq!(access(json!("staff")), Some((UserRole::Viewer, UserScope::Fleet)));
     assert_eq!([json!(["A", "ab"]), json!([]), Value::Null].map(access), [None, None, None]);
@@ -109,7 +111,7 @@ fn pipeline_needs_an_immutable_repository_id_and_a_protected_ref() {
         (json!({ "repository": "a/b", "ref_protected": "true" }), false, false),
     ] {
         let spec = IssuerSpec { rules: vec![rule(claims, UserRole::Admin, UserScope::Fleet)], ..IssuerSpec::default() };
-        let found = (rules::validate(&spec, &spec.rules[0]).is_ok(), rules::access(&spec, &token).is_some());
+        let found = (rules::validate(&spec, &spec.rules[0]).is_ok(), rules::access(&spec, &token, |_| true).is_some());
         assert_eq!(found, (is_valid, matches), "{spec:?}");
     }
 }

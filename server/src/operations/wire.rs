@@ -196,3 +196,9 @@ impl<'a> Renderer<'a> {
         }
     }
 }
+
+/// Returns the cluster's first operation that a failed job has stopped, without stopping its other maintenance.
+pub(crate) fn stopped_by_job(state: &State, cluster: &ClusterId, now_ms: u64) -> Option<Wire> {
+    let (mut renderer, open) = (Renderer::new(state, now_ms), state.open_operations(cluster));
+    open.filter(|it| it.kind.job().is_some()).filter_map(|it| renderer.render(it)).find(|it| !it.stopped.is_empty())
+}

@@ -151,6 +151,7 @@ impl Action {
             Command::EndEpoch(it) => msg::data_key(&it.epoch),
             Command::RotateCa(_) | Command::FinishCaRotation(_) => msg::fleet_cas(),
             Command::FinishServerUpgrade(_) => msg::state_version(),
+            Command::UpgradeAgents(it) => it.describe(),
             Command::AddArtifact(it) => it.describe(),
             Command::DeleteArtifact(it) => it.describe(),
             Command::RetryNode(_)

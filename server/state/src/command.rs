@@ -201,6 +201,7 @@ commands! {
     StartRollout: Changes -> (),
     ControlMaintenance: Spares -> (),
     MaintainNodes: Changes -> (),
+    UpgradeAgents: Changes -> (),
     AdvanceMaintenance: Changes -> (),
     CheckUpdate: Changes -> (u64, u64),
     CheckImages: Changes -> (u64, u64),
@@ -376,6 +377,7 @@ pub use crate::nodes::commands::RetryNode;
 pub use crate::nodes::commands::UnlockNode;
 pub use crate::nodes::commands::record_hello::RecordHello;
 pub use crate::oidc::commands::{DeleteIssuer, RefuseSignIn, SetIssuer, SignIn, SignOut};
+pub use crate::operation::agent_upgrade::UpgradeAgents;
 pub use crate::operation::commands::{CancelOperation, RetryOperation};
 pub use crate::power::commands::{AdvancePower, PowerEvent};
 pub use crate::power::request::{PowerAction, RequestPower, SetBmc};

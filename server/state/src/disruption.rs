@@ -28,7 +28,7 @@ use crate::{
 pub enum Disruption {
     /// Cordons a node and evicts its Pods.
     Evict,
-    /// Changes a node's host settings, which may restart its container runtime. Containers keep running.
+    /// Changes a node's agent, or its host settings, which may restart its container runtime. Containers keep running.
     ConfigureHost,
     /// Restarts a node's kubelet.
     RestartKubelet,
@@ -110,7 +110,7 @@ impl Disruption {
             K::LeaveControlPlane | K::StopControlPlane => Some(Self::RestartControlPlane),
             K::UpdateControlPlanePki => Some(Self::RestartControlPlane),
             K::UpdateKubeletPki => Some(Self::RestartKubelet),
-            K::UpdateHost => Some(Self::ConfigureHost),
+            K::UpdateHost | K::UpgradeAgent => Some(Self::ConfigureHost),
             K::Reboot => Some(Self::PowerOff),
             K::Decommission | K::InstallOs => Some(Self::Wipe),
             K::Inspect | K::TakeSnapshot | K::CheckUpdate | K::CheckVirtualIp | K::PrepareImages | K::PrepareUpdate => {

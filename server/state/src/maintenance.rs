@@ -37,7 +37,7 @@ use muster_cluster::{
 pub use planner::plan;
 pub use view::{
     Activity, Agent, CycleView, Etcd, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Recovery,
-    Request, RolloutView, Task, TaskState, UpdateResult, View, Wait,
+    Request, RolloutView, Task, UpdateResult, View, Wait,
 };
 
 use crate::{

@@ -4,8 +4,9 @@
 //! lose: who requested the work, for which nodes, and how it ended. A command that starts work calls
 //! `State::request_operation`. After each command, `settle` asks the feature's `Work` for the outcomes.
 
+pub mod agent_upgrade;
 pub(crate) mod commands;
-mod job_work;
+pub(crate) mod job_work;
 mod kubelet_restart;
 pub(crate) mod messages;
 pub mod record;
@@ -62,6 +63,8 @@ pub enum Kind {
     Reinstall,
     /// A rollout that applies passes of a rotation of the cluster's CAs.
     CaRotation,
+    /// The replacement of agents with a signed release.
+    AgentUpgrade,
 }
 
 impl Kind {
@@ -77,6 +80,7 @@ impl Kind {
             Self::Restore => &restore::operation::Restore,
             Self::Install => &install::operation::Install,
             Self::KubeletRestart => &kubelet_restart::WORK,
+            Self::AgentUpgrade => &agent_upgrade::WORK,
             Self::Patch => &maintenance::patch::PatchWork,
             Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => {
                 &crate::power::operation::MachineSteps

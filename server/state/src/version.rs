@@ -37,14 +37,14 @@ const CAME_WITH: &[(Version, Uses)] = &[];
 
 /// Returns the newest state version that this binary supports.
 #[must_use]
-pub fn newest() -> Version {
-    played::newest().unwrap_or(NEWEST)
+pub const fn newest() -> Version {
+    NEWEST
 }
 
 /// Returns the state version that a server must support to read and apply this command.
 #[must_use]
 pub fn needed(command: &Command) -> Version {
-    let used = CAME_WITH.iter().chain(played::CAME_WITH).filter(|(_, uses)| uses(command));
+    let used = CAME_WITH.iter().filter(|(_, uses)| uses(command));
     used.map(|(version, _)| *version).max().unwrap_or(FIRST)
 }
 
@@ -104,40 +104,5 @@ impl State {
             return Ok(());
         }
         Err(Refusal::NotYet { needed, in_force: self.version })
-    }
-}
-
-/// A test-only override of the newest state version that this binary supports, to simulate a server
-/// upgrade. To give tests a version-gated command, the override also makes enrolment token renewal
-/// require the version after [`NEWEST`].
-#[cfg(all(feature = "testing", debug_assertions))]
-mod played {
-    use std::sync::LazyLock;
-
-    use super::{NEWEST, Uses, Version};
-    use crate::Command;
-
-    const NEXT: Version = Version(NEWEST.0 + 1);
-
-    #[expect(clippy::disallowed_methods, reason = "chosen once for the process, and only in tests")]
-    static PLAYED: LazyLock<Option<Version>> =
-        LazyLock::new(|| std::env::var("MUSTER_TESTS_STATE_VERSION").ok()?.parse().ok().map(Version));
-
-    pub(super) const CAME_WITH: &[(Version, Uses)] =
-        &[(NEXT, |command| PLAYED.is_some() && matches!(command, Command::RenewEnrolmentToken(_)))];
-
-    pub(super) fn newest() -> Option<Version> {
-        *PLAYED
-    }
-}
-
-#[cfg(not(all(feature = "testing", debug_assertions)))]
-mod played {
-    use super::{Uses, Version};
-
-    pub(super) const CAME_WITH: &[(Version, Uses)] = &[];
-
-    pub(super) const fn newest() -> Option<Version> {
-        None
     }
 }

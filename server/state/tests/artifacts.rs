@@ -12,7 +12,7 @@ use muster_state::{
 use crate::world::{START_MS, World};
 
 /// Returns a valid x86-64 artifact.
-fn artifact(kind: ArtifactKind, name: &str) -> Artifact {
+pub(crate) fn artifact(kind: ArtifactKind, name: &str) -> Artifact {
     let file = |(at, name): (usize, &&str)| {
         let mut file =
             ArtifactFile { name: (*name).into(), sha256: format!("{at:064x}"), size: 7, ..ArtifactFile::default() };

@@ -1,6 +1,7 @@
 //! Tests of upgrades, drains and reboots through the real commands. `histories` tests the planner
 //! in isolation.
 
+mod agent_upgrades;
 mod configuration;
 mod endpoint;
 mod gates;

@@ -16,6 +16,7 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
     for cluster in &known.clusters {
         problems.extend(certificates(known, cluster));
         problems.extend(credentials(known, cluster));
+        problems.extend(user_bindings(cluster));
         problems.extend(stale_pki(cluster));
         problems.extend(etcd_majority(cluster));
         problems.extend(configuration::problems(known, cluster));
@@ -44,6 +45,14 @@ fn credentials(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
         Problem::new(Kind::CredentialsExpiring, &name, &what, "Muster cannot renew a user's kubeconfig", &fix);
     let severity = if left_s > 0 { Severity::Notice } else { Severity::Broken };
     (left_s < CREDENTIALS_SOON_S).then_some(Problem { severity: severity.into(), ..problem })
+}
+
+fn user_bindings(cluster: &Cluster) -> Option<Problem> {
+    let name = cluster.user_bindings_failed.then(|| cluster_name(cluster))?;
+    let what = format!("the role bindings of Muster's users in {name} are outdated");
+    let reason = "its API server is unreachable, or refuses changes of the ClusterRoleBindings muster:users:*";
+    let fix = "Muster keeps retrying; to see the error, on the leader: `journalctl -u muster --grep bindings`";
+    Some(Problem::new(Kind::UserBindingsOutdated, &name, &what, reason, fix))
 }
 
 fn stale_pki(cluster: &Cluster) -> Option<Problem> {

@@ -60,6 +60,7 @@ fn of_kind(kind: Kind) -> &'static str {
         Kind::BackupOld | Kind::BackupFailed | Kind::BackupSettingsMismatch => {
             "losing the servers would lose every change since the last backup"
         }
+        Kind::UserBindingsOutdated => "revoked users may keep kubectl access for up to 1 hour, and new users lack it",
         Kind::EtcdInOneDomain => "etcd loses quorum if that domain fails",
         Kind::StalePki => "a control plane that joins would get the outdated keys",
         Kind::CertificatesExpiring => "once a CA has expired, the certificates that it signed are rejected",

@@ -45,8 +45,6 @@ impl Background {
 pub struct Program {
     /// Path of a `muster` binary from another revision.
     pub file: Option<PathBuf>,
-    /// The newest state version that the server pretends to support. See `muster_state::version`.
-    pub max_state_version: Option<u8>,
 }
 
 /// The server settings that tests can vary.
@@ -92,12 +90,10 @@ impl Server {
         let installed = self.home.join(INSTALLED);
         let there = if installed.exists() { &installed } else { &binaries()?.muster };
         let program = self.program.file.as_ref().unwrap_or(there);
-        let mut command = match &self.namespace {
+        Ok(match &self.namespace {
             Some(namespace) => command_in(namespace, program, &self.home)?,
             None => command(program, &self.home),
-        };
-        command.envs(self.program.max_state_version.map(|version| ("MUSTER_TESTS_STATE_VERSION", version.to_string())));
-        Ok(command)
+        })
     }
 
     /// Sets the binary that the server runs from its next start.

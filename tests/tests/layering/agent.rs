@@ -14,7 +14,7 @@ const LAYERS: [&str; 7] = [
     "clients",
     "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::os_updates \
      jobs::configuration jobs::preflight jobs::reset jobs::join jobs::update jobs::certificate_renewal jobs::etcd_backup jobs::restore \
-     jobs::os_install",
+     jobs::os_install jobs::self_update",
     "executor",
     "session",
     "cli",

@@ -5,6 +5,7 @@
 
 mod admission;
 mod agent_failover;
+mod agent_upgrade;
 mod artifacts;
 mod certificates;
 mod clocks;

@@ -1,9 +1,8 @@
 //! Tests a rolling upgrade of 3 servers while users and machines are active: mixed versions, a
 //! rollback of one server, and finally a state version that only the new binary supports.
 //!
-//! Both versions are the current build, emulating that enrolment token renewal was added in the new
-//! version. `tests/upgrade.sh` starts the servers and machines with the binaries of an earlier
-//! revision instead.
+//! The new version is this tree with `tests/next-version.patch`, which `tests/prepare.sh next-version` builds.
+//! The CLI and the agents stay old. `tests/upgrade.sh` starts from an earlier revision instead of this tree.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,13 +11,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_state::version;
+
 use muster_tests::{
     ClusterFile, Enrolment, FailOverTest, Fleet, LONG_TIMEOUT, LoadProfile, MEDIUM_TIMEOUT, Machine, Program,
     ServerSettings, eventually,
 };
 
-/// Every write creates a new token, because the old version cannot renew tokens.
+/// Every write creates a new token, because the new version renews tokens only after the upgrade.
 const LOAD_PROFILE: LoadProfile = LoadProfile { users: 4, each: Duration::from_millis(20), per_token: 1 };
 
 /// Returns the directory with the binaries of an earlier revision, from `MUSTER_EARLIER`.
@@ -33,14 +32,17 @@ struct Upgrade {
     /// Enrolments of the machines that have not been started yet.
     enrolments: Vec<Enrolment>,
     machines: Vec<Machine>,
+    /// The machines of the cluster `busy`, which is upgrading Kubernetes.
+    busy: Vec<Machine>,
 }
 
 impl Upgrade {
-    /// Starts a fleet of the old version under client load. No machine is started yet.
+    /// Starts a fleet of the old version under client load, with a running rollout.
     fn begin() -> Result<Self> {
         let file = old_binaries_dir().map(|directory| directory.join("muster"));
-        let earlier = Program { file, max_state_version: Some(version::FIRST.0) };
-        let later = Program { file: None, max_state_version: Some(version::newest().0 + 1) };
+        let next = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/next-version/muster");
+        ensure!(next.exists(), "run `tests/prepare.sh next-version` first");
+        let (earlier, later) = (Program { file }, Program { file: Some(next) });
         let fleet = Fleet::with(3, &ServerSettings { program: earlier.clone(), ..ServerSettings::default() })?;
         let cluster = ClusterFile::new("rack").pool("cp", "control-plane", "bound", &["cp-1", "cp-2"]).pool(
             "node",
@@ -50,7 +52,15 @@ impl Upgrade {
         );
         let mut enrolments = cluster.apply(&fleet.servers[0])?;
         enrolments.reverse();
-        Ok(Self { test: FailOverTest::begin(fleet, LOAD_PROFILE)?, earlier, later, enrolments, machines: Vec::new() })
+        let busy = start_rollout(&fleet)?;
+        Ok(Self {
+            test: FailOverTest::begin(fleet, LOAD_PROFILE)?,
+            earlier,
+            later,
+            enrolments,
+            machines: Vec::new(),
+            busy,
+        })
     }
 
     /// Starts the next machine. Every other machine runs the old agent, if available.
@@ -66,16 +76,21 @@ impl Upgrade {
         Ok(())
     }
 
-    /// Restarts a server with another binary while a machine is joining.
+    /// Restarts a server with another binary while a machine is joining and the rollout updates a worker.
     fn replace_binary(&mut self, number: usize, program: &Program) -> Result<()> {
         self.boot()?;
+        block_drains_from(&self.busy, self.machines.len())?;
         let server = &mut self.test.fleet.servers[number];
         server.stop()?;
         server.install(program);
         server.start()?;
         server.wait_ready().with_context(|| format!("{program:?}"))?;
         self.test.fleet.settle()?;
-        self.test.wait_for_progress()
+        self.test.wait_for_progress()?;
+        let (fleet, updated) = (&self.test.fleet, &self.busy[self.machines.len()]);
+        updated.wait_log(LONG_TIMEOUT, &["step started", "UpdateKubelet"])?;
+        ensure!(fleet.json(&["operation", "describe", "op-1"])?["done"] != true, "the rollout has ended too early");
+        Ok(())
     }
 
     /// Waits until the fleet's upgrade status contains `words`, or is empty if `words` is empty.
@@ -94,19 +109,52 @@ impl Upgrade {
     fn renews_a_token(&self) -> Result<(i32, String)> {
         let created = self.test.fleet.json(&["token", "create", "--cluster", "prod", "--pool", "worker"])?;
         let id = created["stored"]["id"].as_str().context("no id")?;
-        let renewed = self.test.fleet.muster(&["token", "renew", id])?;
+        let url = format!("https://{}:9445", self.test.fleet.servers[0].address());
+        let renewed = self.test.fleet.muster(&["token", "renew", id, "--server", &url])?;
         Ok((renewed.code, renewed.stderr))
     }
 }
 
+/// The workers of the cluster `busy`. Each restart of a server lets the rollout update one.
+const BUSY_WORKERS: [&str; 6] = ["w1", "w2", "w3", "w4", "w5", "w6"];
+
+fn start_rollout(fleet: &Fleet) -> Result<Vec<Machine>> {
+    let file = ClusterFile::new("busy").pool("cp", "control-plane", "bound", &["b1"]);
+    let mut machines = Vec::new();
+    for enrolment in file.pool("w", "worker", "bound", &BUSY_WORKERS).apply(&fleet.servers[0])? {
+        let mut machine = fleet.machine(&enrolment.node)?;
+        old_binaries_dir().into_iter().for_each(|directory| machine.install(&directory.join("muster-agent")));
+        machine.paste(&enrolment.line, "")?;
+        machines.push(machine);
+    }
+    fleet.run_ok(&["wait", "cluster/busy", "--for", "control-planes=1,workers=6"])?;
+    machines[0].report_fault(&fleet.servers[0], "Blocks=w1")?;
+    fleet.run_ok(&[
+        "cluster",
+        "upgrade",
+        "busy",
+        "--to",
+        "v1.37.0",
+        "--allow-unknown-version",
+        "--yes",
+        "--no-wait",
+    ])?;
+    Ok(machines)
+}
+
+/// Lets the rollout drain only the first `count` workers.
+fn block_drains_from(busy: &[Machine], count: usize) -> Result<()> {
+    busy[0].set_fault(&Vec::from_iter(BUSY_WORKERS[count..].iter().map(|name| format!("Blocks={name}"))).join(" "))
+}
+
 #[test]
-#[ignore = "e2e: slow"]
+#[ignore = "e2e: needs a second build"]
 fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
-    ensure!(cfg!(debug_assertions), "only debug builds can emulate other versions");
     let mut upgrade = Upgrade::begin()?;
     let (earlier, later) = (upgrade.earlier.clone(), upgrade.later.clone());
     upgrade.replace_binary(0, &later)?;
     upgrade.waits_for("server 2, 3")?;
+    upgrade.test.fleet.wait_for_output(&["server", "list"], &["99.0.0"])?;
     let (code, message) = upgrade.renews_a_token()?;
     ensure!(code != 0 && message.contains("until the upgrade of its servers is finished"), "{code}: {message}");
     upgrade.replace_binary(1, &later)?;
@@ -126,9 +174,11 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
     upgrade.boot()?;
     check_old_cli_works(&upgrade.test.fleet)?;
     check_downgrade_is_refused(&mut upgrade)?;
+    block_drains_from(&upgrade.busy, BUSY_WORKERS.len())?;
+    upgrade.test.fleet.run_ok(&["operation", "wait", "op-1", "--timeout", "2m"])?;
     let waited = upgrade.test.fleet.muster(&["wait", "cluster/rack", "--for", "control-planes=2,workers=4"])?;
     ensure!(waited.code == 0, "{waited:?}\n{}", upgrade.test.fleet.run_ok(&["get", "nodes", "-o", "wide"])?);
-    for machine in &upgrade.machines {
+    for machine in upgrade.machines.iter().chain(&upgrade.busy) {
         let mut simulated = machine.simulated_steps();
         let all = simulated.len();
         simulated.sort_unstable();
@@ -144,10 +194,9 @@ fn rolling_server_upgrade_under_load_loses_no_writes() -> Result<()> {
 
 /// Checks that the old CLI works with the upgraded fleet.
 fn check_old_cli_works(fleet: &Fleet) -> Result<()> {
-    let Some(directory) = old_binaries_dir() else { return Ok(()) };
+    let cli = old_binaries_dir().map_or(muster_tests::binaries()?.muster.clone(), |directory| directory.join("muster"));
     for words in [&["status"][..], &["get", "nodes", "-o", "wide"], &["server", "list"], &["get", "clusters"]] {
-        let ran =
-            Command::new(directory.join("muster")).args(words).env("MUSTER_CONFIG", fleet.user_config()).output()?;
+        let ran = Command::new(&cli).args(words).env("MUSTER_CONFIG", fleet.user_config()).output()?;
         ensure!(ran.status.success(), "muster {words:?}: {}", String::from_utf8_lossy(&ran.stderr));
     }
     Ok(())
@@ -190,6 +239,7 @@ fn check_snapshots_match(fleet: &Fleet) -> Result<()> {
         let of_all = found.into_iter().find(|(_, each)| each.len() == fleet.servers.len());
         let (name, each) = of_all.ok_or_else(|| format!("there are {names:?}"))?;
         assert!(each.windows(2).all(|two| two[0] == two[1]), "{name} differs");
+        assert!(String::from_utf8_lossy(&each[0]).contains("lifetime_ms"), "{name} lacks the new version's field");
         Ok(())
     })
 }

@@ -222,7 +222,11 @@ async fn execute(host: &Arc<FakeHost>, job: Job) -> (JobResult, Vec<String>, Vec
         match events_tx {
             JobEvent::Line(_, line) => lines.push(line),
             JobEvent::Progress(_, one, _) => progress.push(one),
-            JobEvent::Ended(..) | JobEvent::Probed(_) | JobEvent::Inspected(_) | JobEvent::Reconnect(_) => {}
+            JobEvent::Ended(..)
+            | JobEvent::Probed(_)
+            | JobEvent::Inspected(_)
+            | JobEvent::Reconnect(_)
+            | JobEvent::UpdateStaged(_) => {}
         }
     }
     (outcome, lines, progress)

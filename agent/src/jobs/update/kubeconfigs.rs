@@ -111,7 +111,7 @@ impl Upgrade<'_> {
         self.check_machine()?;
         let (endpoint, change) = (self.configuration_change()?.node.endpoint, Box::pin(self.plan_kubeconfigs()).await?);
         let (paths, restarted) = (Vec::from_iter(change.files.keys().cloned()), change.describe_restarts());
-        Box::pin(self.apply(change)).await?;
+        Box::pin(self.awaiting_pods(Box::pin(self.apply(change)))).await?;
         paths.iter().try_for_each(|path| self.check_server(path, &endpoint))?;
         let problem = format!(
             "the kubelet does not renew its Lease through {endpoint}: check its proxy settings and `journalctl -u \

@@ -83,7 +83,7 @@ impl Upgrade<'_> {
         let (summary, names) = (change.describe_restarts(), Vec::from_iter(change.pods.iter().map(|pod| pod.name)));
         let before = host.pod_processes(&names);
         if pki.update.has_overlap {
-            Box::pin(self.apply(change)).await?;
+            Box::pin(self.awaiting_pods(Box::pin(self.apply(change)))).await?;
         } else {
             // etcd has no quorum until most members have the new keys, and the old ones must not return.
             let restarted = Box::pin(self.apply_without_rollback(&change)).await?;
@@ -169,8 +169,16 @@ impl Upgrade<'_> {
         while let Err(failure) = api::call(host, KUBELET, &request).await {
             self.pause(started_at, READY_TIMEOUT, failure.cause, &failure.message).await?;
         }
-        Box::pin(self.restart(&[], async { Ok(()) })).await?;
-        self.await_heartbeat("the kubelet does not renew its Lease with the new keys: see `journalctl -u kubelet`")
-            .await
+        let restart = async {
+            Box::pin(self.restart(&[], async { Ok(()) })).await?;
+            self.await_heartbeat("the kubelet does not renew its Lease with the new keys: see `journalctl -u kubelet`")
+                .await
+        };
+        // Without an overlap, Pods that use the API fail until the leader restarts them.
+        if pki.update.has_overlap {
+            Box::pin(self.awaiting_pods(Box::pin(restart))).await
+        } else {
+            Box::pin(restart).await
+        }
     }
 }

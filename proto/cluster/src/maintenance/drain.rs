@@ -182,6 +182,9 @@ pub struct Drained {
     /// The reason why the rollout of kube-proxy, CoreDNS or one of [`Drain::workloads`] could not be
     /// confirmed. `None` if all have rolled out.
     pub addons: Option<AddonProblem>,
+    /// During a CA rotation, the names of the Nodes that run a DNS replica.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dns_nodes: Vec<String>,
 }
 
 /// The Pods that remain on a draining Node.

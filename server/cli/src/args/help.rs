@@ -11,7 +11,7 @@ use super::Cli;
 const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["demo", "serve"]),
     ("Clusters", &["cluster", "operation", "kubeconfig", "etcd", "lock"]),
-    ("Machines", &["node", "token", "snippet", "join-command", "job", "bundle", "os-image"]),
+    ("Machines", &["node", "agent", "token", "snippet", "join-command", "job", "bundle", "os-image"]),
     ("Inspect", &["status", "get", "describe", "dashboard", "wait", "events", "logs"]),
     ("Troubleshoot", &["doctor", "support"]),
     ("Servers", &["server", "backup", "restore", "storage"]),
@@ -134,7 +134,7 @@ mod tests {
     fn short_help_fits_on_one_screen_and_long_help_describes_each_command() {
         for line in ["muster", "muster -h"] {
             let short = help(line);
-            assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, token"), "{short}");
+            assert!(short.lines().count() < 24 && short.contains("\nMachines:     node, agent"), "{short}");
         }
         let long = help("muster --help");
         assert!(long.contains("\nTroubleshoot:\n  doctor   Diagnose problems"), "{long}");

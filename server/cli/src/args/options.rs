@@ -144,6 +144,7 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         }
         Command::Bundle(BundleCommand::Create(_)) => accepts(LOCAL, DOCUMENT),
         Command::Bundle(_) | Command::OsImage(_) => client(NAMED),
+        Command::Agent(_) => client(NAMED).cluster(true),
         Command::Cluster(command) => for_cluster(command, chosen),
         Command::Kubeconfig(args) => {
             let formats = match (args.credential, args.print) {

@@ -253,6 +253,10 @@ muster_proto::impl_service!(
             Ok(Response::new(OperationList::default()))
         }
 
+        async fn upgrade_agents(&self, _: Request<UpgradeAgentsRequest>) -> RpcResult<OperationList> {
+            Err(tonic::Status::unimplemented("the scenarios test this with real servers"))
+        }
+
         async fn follow_logs(&self, _: Request<FollowLogsRequest>) -> RpcResult<Items<LogLine>> {
             let lines = self.begin_call()?.logs.clone();
             Ok(Response::new(Box::pin(tokio_stream::iter(lines.into_iter().map(Ok)))))

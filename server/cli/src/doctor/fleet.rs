@@ -270,8 +270,7 @@ impl Fleet {
         let others: Vec<String> = self.nodes.iter().filter(is_other).map(|node| label(node).to_owned()).collect();
         if !servers.is_empty() && !others.is_empty() {
             let what = format!("agents with a different version than the servers: {}", truncated_list(&others));
-            let fix =
-                "install the agent from the servers' release on those machines, then: systemctl restart muster-agent";
+            let fix = "with the files of the servers' release: muster agent upgrade DIR";
             findings.push(Finding::warning(
                 "versions",
                 what,

@@ -190,13 +190,7 @@ fn version_and_clock_skew_produce_warnings() {
     let agent = |fleet: &mut Fleet| {
         fleet.nodes = vec![Node { name: "w1".into(), agent_version: "0.0.1".into(), ..Node::default() }];
     };
-    check(
-        agent,
-        "versions",
-        Warning,
-        "agents with a different version than the servers: w1",
-        "systemctl restart muster-agent",
-    );
+    check(agent, "versions", Warning, "agents with a different version than the servers: w1", "muster agent upgrade");
     let late = |fleet: &mut Fleet| fleet.now = Timestamp::from_second(noon().as_second() - 3600).unwrap();
     check(late, "clock", Warning, "this machine's clock is 60m behind the fleet's time", "timedatectl set-ntp true");
 }

@@ -80,6 +80,7 @@ pub(crate) fn status_fields(status: &Status, now: Timestamp) -> Fields {
         .add("Last backup", of_fleet(last_backup(status, now)))
         .add("Clock", clock(status, now))
         .add("Agents", format!("{} connected", status.connected_agents))
+        .add("Version skew", version_skew(status))
         .add("Tokens", format!("{} live", status.tokens_live));
     fields.table("Servers", &server_table(&status.servers, false, now));
     let mut table = Table::new(["ROLE", "PHASE", "NODES"]);
@@ -119,4 +120,13 @@ fn clock(status: &Status, now: Timestamp) -> String {
         ahead @ 2.. => format!("{} ahead of this machine", span(ahead.unsigned_abs())),
         behind => format!("{} behind this machine", span(behind.unsigned_abs())),
     }
+}
+
+fn version_skew(status: &Status) -> String {
+    let agents =
+        status.skewed_agents.iter().map(|(version, count)| format!("agent {version} on {count} of the machines"));
+    let others = status.servers.iter().filter(|it| !it.version.is_empty() && it.version != status.version);
+    let mut all = Vec::from_iter(agents.chain(others.map(|it| format!("server {} runs {}", it.id, it.version))));
+    all.sort();
+    all.join(", ")
 }

@@ -59,6 +59,7 @@ impl_mutating_request!(
     MaintenanceRequest,
     PinEtcdSnapshotRequest,
     MaintainNodesRequest,
+    UpgradeAgentsRequest,
     ApproveNodeRequest,
     NodeRequest,
     WipeDiskRequest,

@@ -61,7 +61,15 @@ impl AddArtifact {
             return Ok(());
         }
         let Self { artifact, server, .. } = self;
-        state.artifacts.retain(|old| identity(&old.artifact) != identity(&artifact));
+        // Agents keep their binary, so only an open upgrade needs another release than the last.
+        let is_superseded = |old: &Artifact| {
+            [old.kind, artifact.kind] == [ArtifactKind::Agent; 2]
+                && old.name != artifact.name
+                && state.agent_upgrade_to(&old.name).is_none()
+        };
+        let is_kept =
+            |old: &&StoredArtifact| identity(&old.artifact) != identity(&artifact) && !is_superseded(&old.artifact);
+        state.artifacts = state.artifacts.iter().filter(is_kept).cloned().collect();
         let at = state.artifacts.partition_point(|other| identity(&other.artifact) < identity(&artifact));
         state.artifacts.insert(at, StoredArtifact { artifact, uploaded_ms: context.now_ms, servers: [server].into() });
         refresh_installing_clusters(state);
@@ -105,6 +113,9 @@ impl DeleteArtifact {
             let architecture = if kept.is_empty() { String::new() } else { format!("/{}", self.architecture) };
             return Err(Refusal::not_found(self.kind.to_string(), format!("{}{architecture}", self.name)));
         }
+        if let Some(operation) = state.agent_upgrade_to(&self.name).filter(|_| self.kind == ArtifactKind::Agent) {
+            return Err(Refusal::Fleet(msg::agent_release_needed(&self.name, &operation.id())));
+        }
         for artifact in selected {
             state.clusters.values().try_for_each(|cluster| check_unused(state, cluster, artifact, kept.is_empty()))?;
         }
@@ -124,6 +135,7 @@ fn check_unused(state: &State, cluster: &Cluster, artifact: &Artifact, is_last: 
     let installs = |pool: &&Pool| match artifact.kind {
         ArtifactKind::Bundle => pool.install.software == Some(SoftwareSource::Bundle),
         ArtifactKind::OsImage => pool.install.os_image == artifact.name,
+        ArtifactKind::Agent => false,
     };
     let Some(pool) = cluster.spec.pools.iter().filter(installs).find(|pool| is_last || has_machine(pool)) else {
         return Ok(());

@@ -216,8 +216,14 @@ impl Node {
             }
         }
         let ended = self.jobs.iter().filter(|job| !job.is_open());
-        let mut ended: Vec<_> = ended.map(|job| (job.finished_ms, job.id.clone())).collect();
-        ended.sort_by_key(|(finished_ms, _)| *finished_ms);
+        // Only such a job records that its operation has stopped.
+        let may_stop_operation = |job: &Job| {
+            job.state == JobState::Failed
+                && matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent)
+                && self.jobs.iter().rfind(|it| it.kind == job.kind).is_some_and(|last| last.id == job.id)
+        };
+        let mut ended: Vec<_> = ended.map(|job| ((may_stop_operation(job), job.finished_ms), job.id.clone())).collect();
+        ended.sort_by_key(|(order, _)| *order);
         ended.truncate(ended.len().saturating_sub(limits::ENDED_JOBS_KEPT));
         self.jobs.retain(|job| ended.iter().all(|(_, id)| *id != job.id));
     }

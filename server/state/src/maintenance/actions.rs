@@ -64,7 +64,10 @@ impl State {
             node.patch_argument()
         } else if kind.removes_node() {
             cluster.removal_argument(kind)
-        } else if kind.updates_pki() || self.task(node, now_ms).is_some_and(|task| task.pass.job == Some(kind)) {
+        } else if kind.updates_pki()
+            || self.pending_operations(node).any(|it| it.kind.job() == Some(kind))
+            || self.task(node, now_ms).is_some_and(|task| task.pass.job == Some(kind))
+        {
             JobArgument::None
         } else {
             self.target(cluster, node, kind, now_ms).map(|it| JobArgument::Update(Box::new(it))).unwrap_or_default()

@@ -36,6 +36,8 @@ use crate::{
 /// The maximum number of DaemonSet Pods whose readiness Muster waits for after a node's
 /// maintenance. The list is stored in the node's record.
 const DAEMONS_MAX: usize = 64;
+/// The maximum number of stored Nodes with a DNS replica. One of them keeps serving, so more would only slow a rollout.
+const DNS_NODES_MAX: usize = 4;
 
 impl Cluster {
     /// Returns the effective options for a drain of `node`. In order of precedence, each option
@@ -172,6 +174,8 @@ impl State {
     pub(super) fn note_gate(&mut self, id: &ClusterId, found: &Drained, started_ms: u64) {
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         let gate = &mut cluster.maintenance.gate;
+        gate.dns_nodes =
+            found.dns_nodes.iter().take(DNS_NODES_MAX).map(|it| limits::clip_to(it, limits::CLAIM_MAX)).collect();
         gate.addons = found.addons.as_ref().map(|problem| AddonProblem {
             message: limits::clip(&problem.message),
             node: limits::clip_to(&problem.node, limits::CLAIM_MAX),

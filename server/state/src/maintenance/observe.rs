@@ -13,10 +13,11 @@ use super::{
     Activity, Agent, CycleView, Etcd, Exemption, Health, Machine, PoolView, Progress, Request, RolloutView,
     UpdateResult, View,
     passes::{CA_ROTATION, CONFIGURATION, UPGRADE},
-    record::{ClusterMaintenance, Purpose, Rollout, Step},
+    record::{ClusterMaintenance, Purpose, Rollout, Stage, Step},
 };
 use crate::{
     State,
+    ca_rotation::record::RotationPass,
     command::Publication,
     configuration::Expected,
     disruption::{Override, Rule, control_planes::why_down},
@@ -130,6 +131,12 @@ impl Node {
 }
 
 impl Cluster {
+    /// Checks whether a pass of a CA rotation has yet to restart its first node, and first spreads the DNS replicas.
+    pub fn spreads_dns(&self) -> bool {
+        let is_planned = self.pki.rotation.as_ref().is_some_and(|it| it.pass != RotationPass::Replace && !it.is_undone);
+        is_planned && self.rolling_rotation().is_some() && self.maintenance.stage() == Some(Stage::Check)
+    }
+
     /// Returns a function that gives the jobs that a node still needs in the rollout's current run.
     fn needs(&self) -> impl Fn(&Node) -> JobKinds {
         let rollout = self.maintenance.running();
@@ -258,6 +265,11 @@ impl State {
         let (record, needs) = (&cluster.maintenance, cluster.needs());
         let mut machines: Vec<Machine> =
             nodes.iter().map(|node| self.machine(cluster, node, needs(node), now_ms)).collect();
+        for operation in self.open_operations(&cluster.id).filter(|it| self.starts_jobs(it)) {
+            for (node, machine) in nodes.iter().zip(&mut machines).filter(|(_, it)| it.task.is_none()) {
+                machine.task = operation.task(node);
+            }
+        }
         for at in 1..nodes.len() {
             let is_next = cluster.domain_of(nodes[at]) != cluster.domain_of(nodes[at - 1]);
             machines[at].domain = machines[at - 1].domain + usize::from(is_next);
@@ -290,8 +302,10 @@ impl State {
                 || node.needs(rollout, version).contains(JobKind::UpdateControlPlane)
         };
         Some(RolloutView {
-            passes: if rollout.rotation.is_some() {
+            passes: if cluster.spreads_dns() {
                 CA_ROTATION
+            } else if rollout.rotation.is_some() {
+                &CA_ROTATION[1..]
             } else if generation.is_some() {
                 CONFIGURATION
             } else {
@@ -378,6 +392,7 @@ impl State {
                 && cluster.rolling_generation().is_some_and(|it| !it.settings.has_own_host_settings(name)),
             needs_key_check: cluster.needs_key_check(node, now_ms),
             may_download_late: false,
+            serves_dns: cluster.maintenance.gate.dns_nodes.iter().any(|it| it == name),
             request: self.request_of(cluster, node, now_ms),
             cycle: self.cycle_view(cluster, node, now_ms),
             task: self.task(node, now_ms),

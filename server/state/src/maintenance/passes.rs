@@ -40,6 +40,8 @@ pub enum Gate {
     Preconditions,
     /// The policy would let a control plane restart, as far as pauses and windows are concerned.
     Schedule,
+    /// The cluster gate holds. While a rollout waits here, that also requires DNS replicas on several Nodes.
+    Cluster,
     /// An etcd snapshot has been taken.
     Snapshot,
     /// All etcd members are healthy, and compatible with the Kubernetes version.
@@ -103,8 +105,10 @@ pub const CONFIGURATION: &[(Stage, Pass)] = &[
     (Stage::Publish, Pass::wait_for(Gate::Published)),
 ];
 
-/// The passes for one change of the cluster's signing keys.
+/// The passes for one change of the cluster's signing keys. An undo and a replacement without an overlap
+/// skip the first, because they may be what repairs the cluster.
 pub const CA_ROTATION: &[(Stage, Pass)] = &[
+    (Stage::Check, Pass::wait_for(Gate::Cluster)),
     (Stage::Check, Pass::wait_for(Gate::Schedule)),
     (Stage::ControlPlanes, Pass::new(Nodes::ControlPlanes, JobKind::UpdateControlPlanePki).with_late_nodes()),
     (Stage::Kubelets, Pass::new(Nodes::All, JobKind::UpdateKubeletPki).with_late_nodes()),

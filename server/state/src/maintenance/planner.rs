@@ -13,8 +13,8 @@ mod rollout;
 use std::collections::BTreeSet;
 
 use super::{
-    Activity, Agent, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Task, TaskState,
-    UpdateResult, View, Wait,
+    Activity, Agent, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Task, UpdateResult, View,
+    Wait,
     record::{Purpose, Step},
 };
 use crate::{
@@ -216,9 +216,6 @@ impl<'a> Planner<'a> {
     fn start_tasks(&mut self) {
         let mut due: Vec<(usize, &Task)> =
             self.machines().filter_map(|(at, it)| Some((at, it.task.as_ref()?))).collect();
-        let stopped: Vec<_> =
-            due.iter().filter(|(_, it)| it.state == TaskState::Failed).map(|(_, it)| it.operation).collect();
-        due.retain(|(_, task)| !stopped.contains(&task.operation));
         due.sort_by_key(|(_, task)| task.deadline_ms);
         for (at, task) in due {
             let is_allowed = task.pass.disruption.is_none_or(|it| self.violation(at, it, &task.overrides).is_none());

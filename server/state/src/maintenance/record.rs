@@ -108,6 +108,9 @@ pub struct ClusterGate {
     pub lease_error: Message,
     /// The problem with an add-on that the leader's last check found, if any.
     pub addons: Option<AddonProblem>,
+    /// During a CA rotation, the names of the Nodes that run a DNS replica.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dns_nodes: Vec<String>,
 }
 
 impl ClusterMaintenance {

@@ -1,7 +1,7 @@
 //! Finds the job that a node needs outside the rollout.
 
 use super::{
-    Task, TaskState,
+    Task,
     passes::{CA_REPAIR, IMAGE_IMPORT, KUBELET_REPAIR, Nodes, PATCH_DOWNLOAD, Pass, RENEWAL},
 };
 use crate::{
@@ -24,13 +24,7 @@ impl State {
 
     /// Returns the most urgent job that `node` needs outside the rollout, and that has no backoff to wait for.
     pub(super) fn task(&self, node: &Node, now_ms: u64) -> Option<Task> {
-        let due = |pass, overrides, deadline_ms| Task {
-            pass,
-            operation: None,
-            state: TaskState::Due,
-            overrides,
-            deadline_ms,
-        };
+        let due = |pass, overrides, deadline_ms| Task { pass, overrides, deadline_ms };
         let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
         (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
             .or_else(|| Some(due(Pass::new(Nodes::All, self.missed_keys_job(node, now_ms)?), CATCH_UP.to_vec(), 0)))
@@ -38,6 +32,5 @@ impl State {
             .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))
             .or_else(|| self.is_import_due(node, now_ms).then(|| due(IMAGE_IMPORT, Vec::new(), u64::MAX)))
             .or_else(|| self.is_patch_download_due(node).then(|| due(PATCH_DOWNLOAD, Vec::new(), u64::MAX)))
-            .or_else(|| self.operation_task(node))
     }
 }

@@ -91,6 +91,7 @@ pub enum Etcd {
 
 /// The planner's summary of one machine.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent observations")]
 pub struct Machine {
     /// The index of the machine's pool in [`View::pools`].
     pub pool: usize,
@@ -117,6 +118,8 @@ pub struct Machine {
     /// Whether the machine has applied its pool's host settings in the rollout's current run, has
     /// none of its own, and stays in that pool.
     pub proves_host_settings: bool,
+    /// Whether the machine runs a DNS replica. Known only during a CA rotation.
+    pub serves_dns: bool,
     /// Whether the leader must check the change of this control plane's encryption keys before its
     /// update.
     pub needs_key_check: bool,
@@ -230,23 +233,10 @@ pub enum Progress {
 pub struct Task {
     /// The pass that the job belongs to.
     pub pass: Pass,
-    /// The number of the operation that a failure of the job stops, if there is one.
-    pub operation: Option<u64>,
-    /// Whether the job is due.
-    pub state: TaskState,
     /// The job's overrides of the disruption policy.
     pub overrides: Vec<Override>,
     /// The time by which the job is needed, in Unix milliseconds. Earlier tasks start first.
     pub deadline_ms: u64,
-}
-
-/// The state of a [`Task`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TaskState {
-    /// The job has not started.
-    Due,
-    /// The job has failed, which stops its operation on all machines until a user retries it.
-    Failed,
 }
 
 /// Work on a control plane that is down: the job `repair-control-plane`, or a reboot without a drain.

@@ -9,7 +9,7 @@ use super::{Kind, Work, nothing_to_retry};
 use crate::{
     NodeId, Refusal, State,
     disruption::{Override, control_planes::why_unable},
-    maintenance::{Task, TaskState, commands::advance_maintenance::require, passes::Pass, record::Cycle},
+    maintenance::{Task, commands::advance_maintenance::require, passes::Pass, record::Cycle},
     message::{Message, ToMessage, msg},
     record::{Cluster, Job, JobInput, JobKind, JobState, Node, Operation, Outcome, Target},
     state::Context,
@@ -19,6 +19,11 @@ use crate::{
 pub(super) struct JobWork(pub(super) Pass);
 
 impl JobWork {
+    fn failed_nodes(&self, state: &State, operation: &Operation) -> Vec<NodeId> {
+        let jobs = state.pending_nodes(operation).filter_map(|node| self.job(node, operation.targets.get(&node.id)?));
+        jobs.filter(|job| job.state == JobState::Failed).map(|job| job.node.clone()).collect()
+    }
+
     fn job<'a>(&self, node: &'a Node, target: &Target) -> Option<&'a Job> {
         node.jobs.iter().rfind(|job| self.owns(job) && job.created_ms >= target.since_ms)
     }
@@ -37,11 +42,14 @@ impl Work for JobWork {
     }
 
     fn owns(&self, job: &Job) -> bool {
-        Some(job.kind) == self.0.job && job.task() == Some(&JobArgument::None)
+        Some(job.kind) == self.0.job && job.task().is_some_and(|it| !matches!(it, JobArgument::Restore(_)))
     }
 
     fn status(&self, state: &State, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
         let (kind, target) = self.0.job.zip(operation.targets.get(&node.id))?;
+        if let Some(wait) = operation.canary_wait(node) {
+            return Some(wait);
+        }
         let why = match self.job(node, target) {
             Some(job) if job.state == JobState::Failed => {
                 return Some((msg::maintenance_job_failed(&kind, &job.evidence.message), true));
@@ -66,8 +74,7 @@ impl Work for JobWork {
     }
 
     fn retry(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
-        let has_failed = |node: &&Node| self.status(state, operation, node).is_some_and(|(_, has_failed)| has_failed);
-        let failed: Vec<NodeId> = state.pending_nodes(operation).filter(has_failed).map(|it| it.id.clone()).collect();
+        let failed = self.failed_nodes(state, operation);
         if failed.is_empty() {
             return Err(nothing_to_retry());
         }
@@ -79,8 +86,19 @@ impl Work for JobWork {
     }
 }
 
+/// Returns why a request for a job of this kind on `node` is refused.
+pub(crate) fn why_refused(cluster: &Cluster, node: &Node, kind: JobKind) -> Option<Message> {
+    let refusals = [
+        (cluster.is_restoring(), msg::cluster_is_restored()),
+        (node.maintenance.removal.is_some(), msg::removal_excludes_action()),
+        (!node.has_joined(), msg::node_not_joined()),
+        (!node.job_kinds.contains(kind), msg::agent_lacks_job_kind(&kind)),
+    ];
+    refusals.into_iter().find_map(|(applies, why)| applies.then_some(why))
+}
+
 /// Returns why the node cannot run a job of this kind now, apart from the disruption policy.
-fn why_not_ready(node: &Node, kind: JobKind) -> Option<Message> {
+pub(super) fn why_not_ready(node: &Node, kind: JobKind) -> Option<Message> {
     let cycle = node.maintenance.cycle.as_ref().filter(|cycle| Cycle::is_active(cycle));
     let is_busy = node.maintenance.failure.is_none() && (cycle.is_some() || node.maintenance_job().is_some());
     why_unable(node, kind).or_else(|| is_busy.then(msg::target_in_maintenance))
@@ -99,31 +117,32 @@ impl Target {
     }
 }
 
+impl Operation {
+    /// Returns the job that this operation needs on `node`, if it could start.
+    pub(crate) fn task(&self, node: &Node) -> Option<Task> {
+        let (pass, target) = self.kind.work().pass().zip(self.targets.get(&node.id))?;
+        let is_due = target.outcome.is_none()
+            && JobWork(pass).job(node, target).is_none()
+            && self.canary_wait(node).is_none()
+            && why_not_ready(node, pass.job?).is_none();
+        is_due.then(|| Task { pass, overrides: target.overrides().to_vec(), deadline_ms: u64::MAX })
+    }
+}
+
 impl State {
-    /// Returns the job that an open operation needs on `node`, if it could start or has failed.
-    pub(crate) fn operation_task(&self, node: &Node) -> Option<Task> {
-        self.pending_operations(node).find_map(|operation| {
-            let (pass, target) = operation.kind.work().pass().zip(operation.targets.get(&node.id))?;
-            let state = match JobWork(pass).job(node, target) {
-                Some(job) => (job.state == JobState::Failed).then_some(TaskState::Failed)?,
-                None => why_not_ready(node, pass.job?).is_none().then_some(TaskState::Due)?,
-            };
-            Some(Task {
-                pass,
-                operation: Some(operation.number),
-                state,
-                overrides: target.overrides().to_vec(),
-                deadline_ms: u64::MAX,
-            })
-        })
+    /// Checks whether `operation` runs one job on each target, and no failure has stopped it.
+    pub(crate) fn starts_jobs(&self, operation: &Operation) -> bool {
+        operation.kind.work().pass().is_some_and(|pass| JobWork(pass).failed_nodes(self, operation).is_empty())
     }
 
     /// Gives a node the job of this kind that one of its operations needs.
     pub(crate) fn start_operation_job(&mut self, id: &NodeId, kind: JobKind) -> Result<(), Refusal> {
-        let is_due = |task: &Task| task.pass.job == Some(kind) && task.state == TaskState::Due;
-        let Some(task) = self.operation_task(self.node(id)?).filter(is_due) else { return require(false) };
+        let node = self.node(id)?;
+        let operation = self.pending_operations(node).find(|it| it.kind.job() == Some(kind) && self.starts_jobs(it));
+        let Some(task) = operation.and_then(|it| it.task(node)) else { return require(false) };
         let permit = self.permit(id, kind, &task.overrides)?;
-        self.add_job(permit, |job| Job { input: JobInput::Task(JobArgument::None), ..job });
+        let argument = self.agent_upgrade_argument(self.node(id)?).filter(|_| kind == JobKind::UpgradeAgent);
+        self.add_job(permit, |job| Job { input: JobInput::Task(argument.unwrap_or_default()), ..job });
         self.refresh_if_exclusive(kind, id);
         Ok(())
     }

@@ -16,6 +16,14 @@ messages! {
     target_withdrawn() = "an uncordon, another request or a restore ended the work before it had finished";
     target_job_running(kind) = "{kind} is running";
     target_in_maintenance() = "its other maintenance must finish first";
+    agents_to_version(count, version) = "upgrade to agent {version}, nodes: {count}";
+    other_agent_upgrade(version, id) = "its upgrade to {version} is open: wait for it, or run `muster operation cancel {id}`";
+    self_update_disabled() = "its agent does not update itself: see docs/admin/upgrade-agents.md";
+    agent_not_older(version) = "its agent is not older than {version}, and agents are never downgraded";
+    agent_release_missing(version) = "agent {version} is not uploaded for its architecture";
+    agent_release_needed(version, id) = "agent {version} is needed by {id}: wait until it ends, or cancel it";
+    agent_canary_pending(name) = "waiting for the canary {name}";
+    agent_canary_lost(name, id) = "the canary {name} has left: run `muster operation cancel {id}`, and start again";
     target_drained() = "drained";
     target_rebooted() = "rebooted";
     target_rebooted_cordoned() = "rebooted, and stays cordoned";

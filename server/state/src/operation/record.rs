@@ -30,6 +30,9 @@ pub struct Operation {
     /// The record of a patch, while it is open.
     #[serde(default, skip_serializing_if = "is_default")]
     pub patch: Option<Box<crate::maintenance::patch::Patch>>,
+    /// The record of an upgrade of agents, while it is open.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub agent_upgrade: Option<Box<super::agent_upgrade::AgentUpgrade>>,
     /// The unfinished work on machines by node name, for the kinds that use BMCs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub machines: BTreeMap<crate::NodeName, crate::power::record::MachineWork>,

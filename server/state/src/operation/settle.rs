@@ -26,7 +26,10 @@ impl State {
         }
     }
 
-    fn by_cluster<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> BTreeMap<ClusterId, BTreeSet<NodeId>> {
+    pub(super) fn by_cluster<'a>(
+        &self,
+        nodes: impl IntoIterator<Item = &'a NodeId>,
+    ) -> BTreeMap<ClusterId, BTreeSet<NodeId>> {
         let mut clusters = BTreeMap::<ClusterId, BTreeSet<NodeId>>::new();
         for (id, place) in nodes.into_iter().filter_map(|id| Some((id, self.nodes.get(id)?.placement()?))) {
             clusters.entry(place.cluster.clone()).or_default().insert(id.clone());
@@ -62,6 +65,7 @@ impl State {
                 ended_ms: 0,
                 outcome: None,
                 patch: None,
+                agent_upgrade: None,
                 machines: BTreeMap::new(),
             });
         }
@@ -145,6 +149,7 @@ impl State {
             operation.targets.values_mut().for_each(|it| _ = it.outcome.get_or_insert_with(|| outcome.clone()));
             (operation.outcome, operation.ended_ms, operation.patch) = (Some(outcome.clone()), self.now_ms, None);
             operation.machines.clear();
+            operation.agent_upgrade = None;
         }
         evict(all);
     }

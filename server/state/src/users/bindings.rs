@@ -9,6 +9,9 @@ use crate::{ClusterId, Digest, State, record::UserRole};
 pub struct BoundUsers(pub Vec<(String, Digest, UserRole)>);
 
 impl BoundUsers {
+    /// What a cluster records if its bindings differ and could not be written. No set of users has this digest.
+    pub const FAILED: Digest = Digest([0; 32]);
+
     /// Returns a digest that changes whenever the bindings must.
     pub fn digest(&self) -> Digest {
         let lines = self.0.iter().map(|(name, key, role)| format!("{name} {key} {role}\n"));

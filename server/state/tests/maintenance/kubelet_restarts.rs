@@ -10,12 +10,16 @@ fn restart(machines: &[u8]) -> MaintainNodes {
 }
 
 impl Fleet {
-    /// Plans, and returns the open restart jobs.
     fn restarts(&mut self) -> Vec<Job> {
+        self.planned_jobs(JobKind::RestartKubelet)
+    }
+
+    /// Plans, and returns the open jobs of this kind.
+    pub(super) fn planned_jobs(&mut self, kind: JobKind) -> Vec<Job> {
         self.world.now_ms += 1_000;
         self.advance();
         let open = self.world.state.nodes.values().flat_map(|node| node.open_jobs());
-        open.filter(|job| job.kind == JobKind::RestartKubelet).cloned().collect()
+        open.filter(|job| job.kind == kind).cloned().collect()
     }
 }
 

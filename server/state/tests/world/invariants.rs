@@ -181,7 +181,10 @@ fn check_jobs(state: &State) {
                     || matches!(job.kind, JobKind::RestartKubelet | JobKind::CheckUpdate | JobKind::UpdateKubeletPki)
                     || matches!(
                         job.kind,
-                        JobKind::ReissueKubeletCertificate | JobKind::ImportImages | JobKind::PreparePatch
+                        JobKind::ReissueKubeletCertificate
+                            | JobKind::ImportImages
+                            | JobKind::PreparePatch
+                            | JobKind::UpgradeAgent
                     )
                     || node.is_control_plane()
             );

@@ -105,3 +105,15 @@ async fn requested_kubelet_restart_succeeds_only_if_the_kubelet_renews_its_lease
         assert_eq!(outcome.is_err_and(|failure| failure.message.contains("does not renew")), is_cut_off);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn kubelet_restart_waits_for_the_pods_that_were_ready_but_not_for_ever() {
+    for (from, until, expected) in [(8, 30, 30..33), (0, 999, 0..3), (8, 999, 120..125)] {
+        let (host, start) = (mk_node(&[("kubelet", FORMER)]), tokio::time::Instant::now());
+        let at = |seconds| start + std::time::Duration::from_secs(seconds);
+        host.world().pod_unready = Some(at(from)..at(until));
+        let kubeadm = Kubeadm::new(host);
+        execute_argument(&kubeadm, JobKind::RestartKubelet, JobArgument::None, Payload::default()).await.unwrap();
+        assert!(expected.contains(&start.elapsed().as_secs()), "{:?}", start.elapsed());
+    }
+}

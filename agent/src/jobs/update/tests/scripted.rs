@@ -138,6 +138,8 @@ pub(super) struct World {
     pub(super) heartbeats: u32,
     /// Whether the kubelet cannot reach the API, although the agent can.
     pub(super) is_kubelet_cut_off: bool,
+    /// When the node's only Pod with a readiness probe is not Ready. `None` if it has no such Pod.
+    pub(super) pod_unready: Option<std::ops::Range<Instant>>,
     /// The scheduler's Lease.
     pub(super) lease: Option<Value>,
     /// An endpoint (`HOST:PORT`) that refuses connections.
@@ -333,6 +335,13 @@ impl World {
                 let status = json!({ "containerStatuses": [{ "state": { "running": runs.then(|| json!({})) } }] });
                 let pod = json!({ "metadata": { "name": "probe", "uid": self.probe_uid }, "status": status });
                 Some(json!({ "items": Vec::from_iter((self.probe_uid > 0).then_some(pod)) }))
+            }
+            ("GET", _) if path.starts_with("/api/v1/pods?resourceVersion=0") => {
+                let pod = |unready: &std::ops::Range<Instant>| {
+                    let ready = json!({ "type": "Ready", "status": if unready.contains(&Instant::now()) { "False" } else { "True" } });
+                    json!({ "spec": { "containers": [{ "readinessProbe": {} }] }, "status": { "conditions": [ready] } })
+                };
+                Some(json!({ "items": Vec::from_iter(self.pod_unready.iter().map(pod)) }))
             }
             ("DELETE", "probe") => {
                 self.probe_uid += 1;

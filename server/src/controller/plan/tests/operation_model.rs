@@ -488,6 +488,15 @@ fn restore_that_ends_a_removal_keeps_the_cordon_of_an_earlier_drain() {
 }
 
 #[test]
+fn agents_are_upgraded_during_an_upgrade_of_kubernetes() {
+    let model = Model::after(&[Op::Upgrade(Urgency::Normal), Op::Tick(3), Op::UpgradeAgents(0), Op::Settle]);
+    model.assert_no_violation();
+    let outcomes = model.world.state.operations.values().flatten().flat_map(|it| &it.outcome);
+    let messages = Vec::from_iter(outcomes.map(|it| it.message().to_string()));
+    assert!(messages.contains(&"the agent-upgrade has completed".to_owned()), "{}", model.describe());
+}
+
+#[test]
 fn member_of_a_control_plane_that_died_during_its_job_can_be_removed() {
     let mut model = Model::after(&[Op::RestartKubelet(0, Urgency::Normal), Op::Tick(1)]);
     model.run_ops(&[Op::Inject(0, Fault::PoweredOff), Op::Settle]);

@@ -11,7 +11,7 @@ use crate::{
         record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
-    operation::Kind,
+    operation::{Kind, job_work::why_refused},
     record::{JobKind, Node},
     state::Context,
 };
@@ -167,13 +167,7 @@ impl MaintainNodes {
         let is_upgrades = |cycle: &Cycle| cycle.purpose == Purpose::Update && !cycle.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
         if let Some(kind) = self.action.job() {
-            let refusals = [
-                (cluster.is_restoring(), msg::cluster_is_restored()),
-                (own.removal.is_some(), msg::removal_excludes_action()),
-                (!node.has_joined(), msg::node_not_joined()),
-                (!node.job_kinds.contains(kind), msg::agent_lacks_job_kind(&kind)),
-            ];
-            return refusals.into_iter().find_map(|(applies, why)| applies.then_some(why));
+            return why_refused(cluster, node, kind);
         }
         let is_queued = |purpose| own.request.as_ref().is_some_and(|request| request.purpose == purpose);
         let problem = match self.action {

@@ -141,14 +141,30 @@ impl<'a> Planner<'a> {
             return false;
         }
         let next = self.pending(pass).take(if is_sequential { 1 } else { usize::MAX });
-        for (at, machine) in next.filter(|(_, it)| !it.needs.contains(JobKind::PrepareUpdate) && !it.is_at_work()) {
+        // Without an overlap, a machine's cycle cannot end before it has the new keys.
+        let is_free = |it: &Machine| !it.is_at_work() || (job.updates_pki() && it.exemption == Exemption::All);
+        for (at, machine) in next.filter(|(_, it)| !it.needs.contains(JobKind::PrepareUpdate) && is_free(it)) {
             if machine.health == Health::BlocksAll && pass.disruption == Some(Disruption::RestartControlPlane) {
                 self.wait(Wait::Unhealthy(at));
+            } else if let Some(other) = self.busy_dns_peer(at, job) {
+                self.wait(Wait::Job(other));
             } else {
                 self.start_job(at, job, rollout.overrides);
             }
         }
         false
+    }
+
+    /// Returns another machine that runs `job`, if both it and the one at index `at` serve DNS. A kubelet's restart
+    /// takes its replica out of service.
+    fn busy_dns_peer(&self, at: usize, job: JobKind) -> Option<usize> {
+        let is_busy = |(other, it): &(usize, &Machine)| {
+            *other != at
+                && it.serves_dns
+                && it.agent == Agent::Ready
+                && (self.moved[*other] || it.activity == Activity::Running(job))
+        };
+        self.view.machines[at].serves_dns.then(|| self.machines().find(is_busy))?.map(|(other, _)| other)
     }
 
     /// Plans the jobs of a pass with [`Nodes::CanariesFirst`].
@@ -202,7 +218,12 @@ impl<'a> Planner<'a> {
                 Etcd::Unknown | Etcd::Unhealthy => Wait::Etcd,
             },
             Gate::Schedule if self.is_scheduled(rollout.overrides) => return Verdict::Open,
-            Gate::Schedule => return Verdict::Closed,
+            Gate::Cluster
+                if self.is_scheduled(rollout.overrides) && self.passes_gate(Purpose::Update, Exemption::None) =>
+            {
+                return Verdict::Open;
+            }
+            Gate::Schedule | Gate::Cluster => return Verdict::Closed,
             Gate::Snapshot if rollout.has_snapshot => return Verdict::Open,
             Gate::Snapshot => Wait::Snapshot,
             Gate::Settings if rollout.settings_kept => return Verdict::Open,

@@ -1,6 +1,9 @@
 //! Samples for bundles and OS images.
 
-use muster_state::{CommandEnvelope, Reply, command::RecordArtifactCopies};
+use muster_state::{
+    CommandEnvelope, Reply,
+    command::{RecordArtifactCopies, UpgradeAgents},
+};
 
 use super::plain;
 use crate::artifacts::{add, bundle, delete, os_image};
@@ -11,6 +14,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ("AddArtifact", plain(add(os_image("debian")))),
         ("DeleteArtifact", plain(delete(&bundle("v1.36.2")))),
         ("RecordArtifactCopies", plain(copies)),
+        ("UpgradeAgents", plain(UpgradeAgents { nodes: ["01node".into()].into(), version: "0.2.0".into() })),
     ]
 }
 
@@ -19,5 +23,6 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("AddArtifact", Reply::AddArtifact(())),
         ("DeleteArtifact", Reply::DeleteArtifact(())),
         ("RecordArtifactCopies", Reply::RecordArtifactCopies(())),
+        ("UpgradeAgents", Reply::UpgradeAgents(())),
     ]
 }

@@ -160,6 +160,7 @@ impl Cluster {
             pool: it.pool,
             role: if it.control_plane { Role::ControlPlane } else { Role::Worker },
             proves_host_settings: false,
+            serves_dns: false,
             needs_key_check: false,
             may_download_late: it.may_download_late && it.able,
             task: None,

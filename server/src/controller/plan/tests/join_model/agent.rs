@@ -80,7 +80,7 @@ impl Agent {
                     self.step(Input::Ended(key, ended, elapsed_ms));
                 }
                 JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
-                JobEvent::Line(..) | JobEvent::Inspected(_) | JobEvent::Reconnect(_) => {}
+                JobEvent::Line(..) | JobEvent::Inspected(_) | JobEvent::Reconnect(_) | JobEvent::UpdateStaged(_) => {}
             }
         }
         if server_is_up {

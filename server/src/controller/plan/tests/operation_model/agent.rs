@@ -49,7 +49,7 @@ impl Impact {
             K::InstallOs if matches!(job.argument(), JobArgument::OsInstall(it) if !it.wipe.is_empty()) => Self::Wipe,
             K::InstallOs | K::TakeSnapshot | K::PrepareRestore | K::DiscardRestore => Self::None,
             K::ReissueKubeletCertificate | K::ImportImages | K::PrepareHost | K::PreparePatch => Self::None,
-            K::UpdateHost | K::UpdateKubeletPki => Self::Runtime,
+            K::UpdateHost | K::UpdateKubeletPki | K::UpgradeAgent => Self::Runtime,
             kind if kind.is_step() || kind.prepares_update() => Self::None,
             _ => Self::Restart,
         }
@@ -79,6 +79,7 @@ impl Machine {
         Facts {
             uuid: format!("u-{}", self.name),
             architecture: "x86_64".into(),
+            self_update: muster_cluster::agent_release::SelfUpdate::Enabled.to_string(),
             addresses: vec![self.address.clone()],
             runs_from_memory: self.runs_from_memory,
             disks: vec![disk::Disk { id: DISK.into(), ..disk::Disk::default() }],

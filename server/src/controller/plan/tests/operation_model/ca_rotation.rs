@@ -206,6 +206,27 @@ fn rotation_can_be_undone_at_any_time_before_the_distrust_pass() {
 }
 
 #[test]
+fn kubelets_of_the_dns_replicas_never_restart_together() {
+    let (mut model, mut most) = (Model::after(&[NEXT]), 0);
+    for _ in 0..120 {
+        model.run_ops(&[Op::Tick(1)]);
+        let jobs = [0, WORKER].into_iter().flat_map(|at| model.node(at).unwrap().open_jobs());
+        most = most.max(jobs.filter(|job| job.kind == JobKind::UpdateKubeletPki).count());
+    }
+    assert_eq!(most, 1);
+}
+
+#[test]
+fn compromised_keys_are_replaced_on_a_node_whose_maintenance_has_failed() {
+    // While a control plane has not finished its reboot, the rotation is refused.
+    let now = Urgency::Now;
+    for (at, work) in [(1, Op::Patch(1, now)), (WORKER, Op::Patch(WORKER, now)), (WORKER, Op::Reboot(WORKER, now))] {
+        let model = run(&[Op::Inject(at, Fault::FailingJob), work, Op::Tick(5), COMPROMISED, Op::Settle]).recover();
+        assert!(model.with_first_ca().is_empty(), "{}", model.describe());
+    }
+}
+
+#[test]
 fn locked_nodes_get_no_keys_and_block_nothing() {
     for (at, rotation) in [(WORKER, &ROTATE[..]), (0, &[COMPROMISED, Op::Settle])] {
         let mut model = Model::after(&[]);

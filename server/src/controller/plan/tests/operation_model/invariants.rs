@@ -248,7 +248,10 @@ impl Model {
                 vec![(Invariant::Concurrency, self.has_room(at, |it| self.is_in_maintenance(it)))]
             }
         };
-        checks.extend(matches!(job.kind, JobKind::RestartKubelet | JobKind::UpdateHost).then(|| self.check_domain(at)));
+        checks.extend(
+            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpdateHost | JobKind::UpgradeAgent)
+                .then(|| self.check_domain(at)),
+        );
         self.check_start(&checks, &self.waived_for(at, job.kind), &what);
         let memory = &mut self.memory.nodes[at];
         memory.is_leaving |= matches!(job.kind, JobKind::LeaveControlPlane | JobKind::Decommission);
@@ -263,6 +266,7 @@ impl Model {
             JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
             JobKind::RestartKubelet => waived_by(memory.kubelet_restart).to_vec(),
             JobKind::JoinEtcd => vec![Pause, Window],
+            JobKind::UpgradeAgent => vec![Window],
             _ if kind.updates_pki() && self.memory.rotation.is_compromised => {
                 [waived_by(Some(Urgency::Now)), &[Quorum, Drains]].concat()
             }

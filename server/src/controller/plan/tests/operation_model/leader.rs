@@ -258,6 +258,7 @@ impl Model {
             uncordoned: sync.uncordon.clone(),
             cordoned_by_muster,
             not_ready,
+            dns_nodes: [0, WORKER].map(|at| self.machines[at].name.clone()).into(),
             ..Drained::default()
         };
         self.propose(RecordDrain { cluster: self.world.cluster.clone(), sync, started_ms, result: Ok(found) });

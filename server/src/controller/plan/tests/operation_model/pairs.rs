@@ -42,14 +42,20 @@ fn stages(first: &[Op]) -> Vec<Model> {
 
 /// Checks one of every `stride` pairs. The second operation is aimed at the machines of the first, and at
 /// others. In 3 of 4 pairs, the leader changes before it, and the old leader's batches arrive after it.
+///
+/// `OPERATION_PAIRS` selects the pairs whose text `[FIRST] then [SECOND]` contains one of its parts, which `|` separates.
 fn check_pairs(offset: usize, stride: usize) {
+    #[expect(clippy::disallowed_methods, reason = "a developer selects pairs through the environment")]
+    let filter = std::env::var("OPERATION_PAIRS").unwrap_or_default();
     let mut seconds = operations(0, WORKER);
     seconds.extend(operations(1, WORKER + 1).into_iter().filter(|it| !operations(0, WORKER).contains(it)));
     let (mut count, mut violations) = (0, Vec::new());
     for first in operations(0, WORKER) {
         for (stage, second) in stages(&first).iter().flat_map(|stage| seconds.iter().map(move |it| (stage, it))) {
             count += 1;
-            if count % stride != offset {
+            if count % stride != offset
+                || !filter.split('|').any(|it| format!("{first:?} then {second:?}").contains(it))
+            {
                 continue;
             }
             let mut model = stage.clone();

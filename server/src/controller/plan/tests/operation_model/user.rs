@@ -17,7 +17,7 @@ use muster_state::{
     command::{
         AcceptEtcdData, AddArtifact, CancelOperation, ControlMaintenance, MaintainNodes, MaintenanceAction, NodeAction,
         RecordServer, RecordSnapshotCopies, RemoveEtcdMember, RemoveNode, RenewCertificates, RestoreCluster, RetryNode,
-        RetryOperation, StartRemoval, StartRollout, UpdateCluster, WipeDisk,
+        RetryOperation, StartRemoval, StartRollout, UpdateCluster, UpgradeAgents, WipeDisk,
     },
     maintenance::record::Purpose,
     record::ServerUrls,
@@ -72,6 +72,8 @@ pub(super) enum Op {
     Drain(usize, Urgency),
     Reboot(usize, Urgency),
     RestartKubelet(usize, Urgency),
+    /// Upgrades the agents of a machine and of the next one.
+    UpgradeAgents(usize),
     /// Patches a machine and the next one, which waits for the canary if it is of the same pool.
     Patch(usize, Urgency),
     /// Sets `osUpdates` in all pools.
@@ -142,6 +144,7 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
             vec![Op::Reboot(at, Normal)],
             vec![Op::Reboot(at, Now)],
             vec![Op::RestartKubelet(at, Normal)],
+            vec![Op::UpgradeAgents(at)],
             vec![Op::Patch(at, Normal)],
             vec![Op::Inject(at, Fault::FailingJob), Op::Patch(at, Now)],
             vec![Op::Remove(at, Normal)],
@@ -227,6 +230,7 @@ impl Model {
             Op::Reboot(at, urgency) => self.maintain_node(at, NodeAction::Reboot, urgency),
             Op::RestartKubelet(at, urgency) => self.maintain_node(at, NodeAction::RestartKubelet, urgency),
             Op::Patch(at, urgency) => self.patch([at, (at + 1) % MACHINES], urgency),
+            Op::UpgradeAgents(at) => self.upgrade_agents([at, (at + 1) % MACHINES]),
             Op::EnableOsUpdates => self.memory.os_updates = OsUpdates::All,
             Op::Remove(at, urgency) => self.remove(at, urgency, BTreeSet::new()),
             Op::RemovePoweredOff(at) if !self.machines[at].is_off() => {}
@@ -561,7 +565,16 @@ impl Model {
         self.world.state.apply_command(self.world.now_ms, server).unwrap();
         let copies = self.snapshots.keys().map(|id| (id.clone(), true)).collect();
         self.propose(RecordSnapshotCopies { server: 1, copies });
-        let (kind, name) = (ArtifactKind::OsImage, OS_IMAGE.to_owned());
+        self.upload(ArtifactKind::OsImage, OS_IMAGE.to_owned());
+    }
+
+    fn upgrade_agents(&mut self, machines: [usize; 2]) {
+        let nodes = machines.iter().filter_map(|at| self.node(*at)).map(|node| node.id.clone()).collect();
+        self.upload(ArtifactKind::Agent, "0.2.0".into());
+        self.request(UpgradeAgents { nodes, version: "0.2.0".into() }, |_| ());
+    }
+
+    fn upload(&mut self, kind: ArtifactKind, name: String) {
         let file = |name: &&str| ArtifactFile {
             name: (*name).into(),
             sha256: "0".repeat(64),

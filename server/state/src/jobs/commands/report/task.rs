@@ -13,7 +13,7 @@ pub(super) fn apply(state: &mut State, job: &Job, outcome: &JobOutcome) {
     let Some(cluster) = state.nodes.get(&job.node).and_then(Node::placement).map(|it| it.cluster.clone()) else {
         return;
     };
-    if (job.kind == JobKind::CheckUpdate || job.kind.is_install())
+    if (matches!(job.kind, JobKind::CheckUpdate | JobKind::UpgradeAgent) || job.kind.is_install())
         && let Some(stored) = state.nodes.get_mut(&job.node).and_then(|node| node.job_mut(&job.id))
     {
         stored.input = JobInput::Task(JobArgument::None);

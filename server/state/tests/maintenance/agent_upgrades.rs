@@ -1,0 +1,74 @@
+//! Tests of the upgrade of agents.
+
+use muster_cluster::{agent_release::SelfUpdate, artifact::ArtifactKind};
+use muster_state::{command::UpgradeAgents, operation::Kind};
+
+use super::*;
+use crate::artifacts::{add, artifact, delete};
+use crate::operations::{cancel, outcome, retry};
+
+fn upgrade_agents(version: &str) -> UpgradeAgents {
+    UpgradeAgents { nodes: (1..=5).map(id).collect(), version: version.into() }
+}
+
+impl Fleet {
+    fn with_agents(self_update: SelfUpdate) -> Self {
+        let mut fleet = Self::new();
+        for node in (1..=5).map(id) {
+            let facts = &mut fleet.world.state.nodes.get_mut(&node).unwrap().facts;
+            (facts.self_update, facts.architecture) = (self_update.to_string(), "x86_64".into());
+        }
+        fleet.world.done(add(artifact(ArtifactKind::Agent, "0.2.0")));
+        fleet
+    }
+
+    fn agent_refusal(&mut self, version: &str) -> String {
+        self.world.apply(upgrade_agents(version)).unwrap_err().to_string()
+    }
+}
+
+#[test]
+fn worker_is_the_canary_and_control_planes_follow_one_at_a_time() {
+    let (mut fleet, mut waves) = (Fleet::with_agents(SelfUpdate::Enabled), Vec::new());
+    fleet.world.done(upgrade_agents("0.2.0"));
+    let canary = fleet.planned_jobs(JobKind::UpgradeAgent).remove(0);
+    fleet.end(&canary, failed("no connection"));
+    // Other operations continue, and their jobs must not displace the failed one.
+    for _ in 0..=muster_state::limits::ENDED_JOBS_KEPT {
+        fleet.world.now_ms += 1_000;
+        fleet.world.done(ask(NodeAction::RestartKubelet, &canary.node));
+        let restart = fleet.planned_jobs(JobKind::RestartKubelet).remove(0);
+        fleet.execute(&restart);
+    }
+    assert_eq!(fleet.planned_jobs(JobKind::UpgradeAgent), []);
+    fleet.world.done(retry(&fleet.world, Kind::AgentUpgrade));
+    while outcome(&fleet.world, Kind::AgentUpgrade) == "open" && waves.len() < 6 {
+        let jobs = fleet.planned_jobs(JobKind::UpgradeAgent);
+        waves.push((jobs.iter().filter(|job| job.node <= id(3)).count(), jobs.len()));
+        jobs.iter().for_each(|job| fleet.execute(job));
+    }
+    assert_eq!(waves, [(0, 1), (1, 2), (1, 1), (1, 1)]);
+    assert_eq!(outcome(&fleet.world, Kind::AgentUpgrade), "Succeeded");
+}
+
+#[test]
+fn request_needs_willing_agents_and_one_newer_uploaded_release() {
+    assert!(Fleet::with_agents(SelfUpdate::Packaged).agent_refusal("0.2.0").contains("does not update itself"));
+    let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
+    assert!(fleet.agent_refusal("0.0.9").contains("never downgraded"));
+    assert!(fleet.agent_refusal("0.3.0").contains("is not uploaded"));
+    fleet.world.done(upgrade_agents("0.2.0"));
+    assert!(fleet.agent_refusal("0.3.0").contains("its upgrade to 0.2.0 is open"));
+}
+
+#[test]
+fn release_is_kept_only_while_it_is_the_last_or_an_upgrade_needs_it() {
+    let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
+    fleet.world.done(upgrade_agents("0.2.0"));
+    assert!(fleet.world.apply(delete(&artifact(ArtifactKind::Agent, "0.2.0"))).is_err());
+    fleet.world.done(add(artifact(ArtifactKind::Agent, "0.3.0")));
+    assert_eq!(fleet.world.state.artifacts.len(), 2);
+    fleet.world.done(cancel(&fleet.world, Kind::AgentUpgrade));
+    fleet.world.done(add(artifact(ArtifactKind::Agent, "0.4.0")));
+    assert_eq!(fleet.world.state.artifacts.len(), 1);
+}
