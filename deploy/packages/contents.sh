@@ -90,7 +90,7 @@ rpms() {
   rpmbuild --quiet -bb --target "$machine" \
     --define "_topdir $stage/rpm" --define "_rpmdir $out" --define "_rpmfilename %%{name}-%%{version}-%%{release}.%%{arch}.rpm" \
     --define "laid_out $stage/laid-out" --define "muster_version $version" --define "packager_of_muster $maintainer" \
-    --define "commit $revision" --define "day_of_commit $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" deploy/packages/muster.spec
+    --define "commit $revision" --define "day_of_commit $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" deploy/packages/muster.spec >/dev/null
 }
 
 write_tar() { # FOLDER: writes a reproducible tar archive

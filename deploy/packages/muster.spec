@@ -32,6 +32,7 @@ Summary: Agent that joins this machine to a Kubernetes cluster
 Group: System Environment/Daemons
 Requires: systemd
 Suggests: keepalived
+AutoReqProv: no
 
 %description -n muster-agent
 The agent enrols with the servers of a Muster fleet, waits for approval and

@@ -29,5 +29,5 @@ mkdir machine
 muster-agent run --server 127.0.0.1:9443 --ca-hash "$(muster status -o json | jq -r .rootPin)" --state-dir "$work/agent" --root "$work/machine" \
   --tpm none --simulate --simulate-as n1 >agent.log 2>&1 &
 muster wait node/n1 --for phase=PendingApproval --timeout 2m
-muster node approve n1 --role control-plane --name n1 --yes
+muster node approve "$(muster get nodes -o json | jq -r '.items[0].id')" --role control-plane --name n1 --yes
 muster wait cluster/arm --for control-planes=1 --timeout 5m

@@ -19,7 +19,7 @@ install_system() {
   tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
   printf '[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=192.0.2.1\nLinkLocalAddressing=no\n' "$ADDRESS" >etc/systemd/network/lan.network
   # Muster's servers run on hosts without Kubernetes.
-  [[ $NAME != s* ]] || rm etc/systemd/system/multi-user.target.wants/{containerd,kubelet}.service
+  [[ $NAME != s* ]] || rm -f etc/systemd/system/multi-user.target.wants/{containerd,kubelet}.service
   sync --file-system .
 }
 
