@@ -21,7 +21,7 @@ use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     maintenance::passes::{Nodes, Pass},
     message::{Message, msg},
-    record::{JobKind, Node, Operation, Outcome},
+    record::{self, JobKind, Node, Operation, Outcome},
     state::Context,
 };
 
@@ -109,14 +109,20 @@ impl UpgradeAgents {
 }
 
 impl Operation {
-    /// Returns why `node` waits for a canary, and whether that canary can no longer succeed.
-    pub(super) fn canary_wait(&self, node: &Node) -> Option<(Message, bool)> {
-        let canaries = &self.agent_upgrade.as_ref().filter(|it| !it.canaries.contains(&node.id))?.canaries;
-        canaries.iter().filter_map(|id| self.targets.get(id)).find_map(|canary| match canary.outcome {
-            Some(Outcome::Succeeded(_)) => None,
-            Some(_) => Some((msg::agent_canary_lost(&canary.name, &self.id()), true)),
-            None => Some((msg::agent_canary_pending(&canary.name), false)),
-        })
+    fn canaries(&self) -> impl Iterator<Item = &record::Target> {
+        self.agent_upgrade.iter().flat_map(|it| &it.canaries).filter_map(|id| self.targets.get(id))
+    }
+
+    /// Returns why `node` waits for a canary, if it does.
+    pub(super) fn canary_wait(&self, node: &Node) -> Option<Message> {
+        self.agent_upgrade.as_ref().filter(|it| !it.canaries.contains(&node.id))?;
+        self.canaries().find(|it| it.outcome.is_none()).map(|it| msg::agent_canary_pending(&it.name))
+    }
+
+    /// Returns the operation's outcome if a canary can no longer succeed.
+    pub(super) fn canary_failure(&self) -> Option<Outcome> {
+        let lost = self.canaries().find(|it| !matches!(it.outcome, None | Some(Outcome::Succeeded(_))))?;
+        Some(Outcome::Failed(msg::agent_canary_lost(&lost.name)))
     }
 }
 

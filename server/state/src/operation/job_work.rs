@@ -48,7 +48,7 @@ impl Work for JobWork {
     fn status(&self, state: &State, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
         let (kind, target) = self.0.job.zip(operation.targets.get(&node.id))?;
         if let Some(wait) = operation.canary_wait(node) {
-            return Some(wait);
+            return Some((wait, false));
         }
         let why = match self.job(node, target) {
             Some(job) if job.state == JobState::Failed => {

@@ -23,7 +23,7 @@ messages! {
     agent_release_missing(version) = "agent {version} is not uploaded for its architecture";
     agent_release_needed(version, id) = "agent {version} is needed by {id}: wait until it ends, or cancel it";
     agent_canary_pending(name) = "waiting for the canary {name}";
-    agent_canary_lost(name, id) = "the canary {name} has left: run `muster operation cancel {id}`, and start again";
+    agent_canary_lost(name) = "the canary {name} has left the cluster: repeat the command";
     target_drained() = "drained";
     target_rebooted() = "rebooted";
     target_rebooted_cordoned() = "rebooted, and stays cordoned";

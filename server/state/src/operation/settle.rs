@@ -128,7 +128,8 @@ impl State {
         let (outcome, may_end) = (work.outcome(self, cluster), only.is_none() || !ended.is_empty());
         let operation = self.operations.get_mut(id)?.get_mut(at)?;
         operation.targets.extend(ended);
-        let outcome = outcome.or_else(|| may_end.then(|| outcome_of_targets(operation)).flatten())?;
+        let outcome = outcome.or_else(|| may_end.then(|| outcome_of_targets(operation)).flatten());
+        let outcome = outcome.or_else(|| operation.canary_failure())?;
         self.end_operations(id, |it| it.number == number, &outcome);
         Some(())
     }

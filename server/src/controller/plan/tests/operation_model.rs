@@ -488,6 +488,12 @@ fn restore_that_ends_a_removal_keeps_the_cordon_of_an_earlier_drain() {
 }
 
 #[test]
+fn upgrade_of_agents_ends_if_its_canary_is_removed() {
+    let model = run(&[Op::UpgradeAgents(0), Op::Inject(0, Fault::PoweredOff), Op::RemovePoweredOff(0), Op::Settle]);
+    assert!(model.node(1).unwrap().jobs.iter().all(|job| job.kind != JobKind::UpgradeAgent), "{}", model.describe());
+}
+
+#[test]
 fn agents_are_upgraded_during_an_upgrade_of_kubernetes() {
     let model = Model::after(&[Op::Upgrade(Urgency::Normal), Op::Tick(3), Op::UpgradeAgents(0), Op::Settle]);
     model.assert_no_violation();
