@@ -8,6 +8,8 @@ set -euo pipefail
 [ $$ = 1 ] || exec unshare --map-root-user --mount-proc --net --pid --fork --kill-child "$0" "$@"
 mount -t binfmt_misc none /proc/sys/fs/binfmt_misc
 printf '%s\n' ":aarch64:M:18:\\xb7\\x00::$(command -v qemu-aarch64):" >/proc/sys/fs/binfmt_misc/register
+# A common server CPU. QEMU emulates its default one, which has every feature, more slowly.
+export QEMU_CPU=neoverse-n1
 ip link set lo up
 work=$(mktemp -d)
 trap '[ $? = 0 ] || tail -n 30 "$work"/*.log; rm -rf "$work"' EXIT
