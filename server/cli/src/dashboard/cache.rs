@@ -63,7 +63,8 @@ pub struct FleetCache {
 /// Cached copies of the fleet's nodes, clusters, locks, tokens, events and status.
 #[derive(Default)]
 pub(super) struct Records {
-    pub(super) nodes: BTreeMap<String, Node>,
+    /// Boxed, because a node takes kilobytes, and sorted insertion leaves half of the map's slots empty.
+    pub(super) nodes: BTreeMap<String, Box<Node>>,
     pub(super) clusters: BTreeMap<String, Cluster>,
     pub(super) locks: BTreeMap<String, ClusterLock>,
     pub(super) tokens: BTreeMap<String, Token>,
@@ -116,7 +117,7 @@ impl FleetCache {
     /// rejected, so that many machines may remain pending.
     pub(super) async fn wait_for_approvals(&self, ids: &[String], refused: usize) {
         let is_reflected = |records: &Records| {
-            let nodes = ids.iter().filter_map(|id| records.nodes.get(id));
+            let nodes = ids.iter().filter_map(|id| records.node(id));
             // The verdict arrives after the nodes.
             let problems = records.last_verdict.iter().flat_map(|verdict| &verdict.problems);
             let listed: BTreeSet<&String> =
@@ -265,6 +266,16 @@ async fn follow_events(fleet: &Fleet, fleet_cache: &FleetCache) -> Result<(), Fa
 }
 
 impl Records {
+    /// Returns the node with exactly this ID.
+    pub(super) fn node(&self, id: &str) -> Option<&Node> {
+        self.nodes.get(id).map(AsRef::as_ref)
+    }
+
+    /// Returns all nodes, in the order of their IDs.
+    pub(super) fn machines(&self) -> impl Iterator<Item = &Node> + Clone {
+        self.nodes.values().map(AsRef::as_ref)
+    }
+
     /// Returns the cluster with this name.
     pub(super) fn cluster(&self, name: &str) -> Option<&Cluster> {
         self.clusters.values().find(|cluster| crate::show::cluster_name(cluster) == name)
@@ -278,7 +289,11 @@ impl Records {
     /// Returns the machine whose ID equals `start`, or the only one whose ID has that prefix.
     pub(super) fn machine(&self, start: &str) -> Option<&Node> {
         let from = (Bound::Included(start), Bound::Unbounded);
-        let mut all = self.nodes.range::<str, _>(from).take_while(|(id, _)| id.starts_with(start));
+        let mut all = self
+            .nodes
+            .range::<str, _>(from)
+            .take_while(|(id, _)| id.starts_with(start))
+            .map(|(id, node)| (id, &**node));
         all.next().filter(|(id, _)| *id == start || all.next().is_none()).map(|(_, node)| node)
     }
 
@@ -371,7 +386,7 @@ impl Records {
     pub(super) fn update(&mut self, update: Update) {
         match update {
             Update::Put(id, item) => match *item {
-                Item::Node(node) => drop(self.nodes.insert(id, node)),
+                Item::Node(node) => drop(self.nodes.insert(id, Box::new(node))),
                 Item::Cluster(cluster) => drop(self.clusters.insert(id, cluster)),
                 Item::Token(token) => drop(self.tokens.insert(id, token)),
                 Item::Lock(lock) => drop(self.locks.insert(id, lock)),

@@ -136,7 +136,7 @@ pub(super) fn operations(node: &Node, role: Role) -> Vec<NodeAction> {
 /// `excluded` on each machine that a user with `role` may not approve.
 pub(super) fn known(records: &Records, role: Role) -> Vec<RecognisedMachine<'_>> {
     let specs: Vec<ClusterSpec> = records.clusters.values().map(show::spec).collect();
-    let mut all = command::recognised_machines(records.nodes.values(), &specs, None);
+    let mut all = command::recognised_machines(records.machines(), &specs, None);
     for known in all.iter_mut().filter(|known| !may_approve(known.machine, role)) {
         known.excluded.get_or_insert_with(|| "your role may not approve it".to_owned());
     }
@@ -152,7 +152,7 @@ pub(super) fn unrecognized_machines(records: &Records, role: Role) -> Vec<&Node>
             [&node.suggested_name, &node.previous_name, &node.restorable_name].iter().any(|name| !name.is_empty());
         may_approve(node, role.min(Role::Approver)) && !node.has_duplicate_hardware && !node.has_caveat && !is_known
     };
-    let mut all: Vec<&Node> = records.nodes.values().filter(is_plain).collect();
+    let mut all: Vec<&Node> = records.machines().filter(is_plain).collect();
     all.sort_by_cached_key(|node| natural_sort_key(&display_name(node)));
     all.truncate(UNRECOGNIZED_MAX);
     all

@@ -189,14 +189,14 @@ pub(super) fn expected_count(records: &Records, cluster: &Cluster, role: Role, w
     let name = show::cluster_name(cluster);
     let is_one =
         |node: &&Node| node.cluster == name && node.role == role.word() && node.phase() != Phase::PendingApproval;
-    wanted.max(records.nodes.values().filter(is_one).count().try_into().unwrap_or(u32::MAX))
+    wanted.max(records.machines().filter(is_one).count().try_into().unwrap_or(u32::MAX))
 }
 
 /// Summarizes a cluster's activity, including an estimate of when its joining machines will be
 /// Ready.
 pub(super) fn progress_summary(records: &Records, verdict: &Verdict, cluster: &Cluster) -> String {
     let name = show::cluster_name(cluster);
-    let own = records.nodes.values().filter(|node| node.cluster == name);
+    let own = records.machines().filter(|node| node.cluster == name);
     let (mut moving, mut asking, mut disconnected, mut ready) = (Vec::new(), 0, 0, Vec::new());
     for node in own {
         match verdict.state(node) {

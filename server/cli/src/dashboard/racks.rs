@@ -108,7 +108,7 @@ impl Racks {
 
     fn group_nodes<'a>(&'a self, records: &'a Records, by_rack: bool) -> BTreeMap<GroupKey<'a>, Vec<&'a Node>> {
         let mut members: BTreeMap<GroupKey<'a>, Vec<&Node>> = BTreeMap::new();
-        for node in records.nodes.values() {
+        for node in records.machines() {
             let group_key = match self.rack(node).filter(|_| by_rack) {
                 Some(rack) => GroupKey::Rack(rack),
                 None if is_approved(node) => GroupKey::Pool(&node.cluster, &node.pool),

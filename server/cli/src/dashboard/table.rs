@@ -47,7 +47,7 @@ impl Search {
                 && self.pool.as_ref().is_none_or(|pool| node.pool == *pool)
                 && words.iter().all(|word| matches_word(node, word))
         };
-        records.nodes.values().filter(matches).collect()
+        records.machines().filter(matches).collect()
     }
 }
 

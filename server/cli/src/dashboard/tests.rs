@@ -169,7 +169,7 @@ pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl I
     let spec = ClusterSpec { name: "prod".into(), pools, ..ClusterSpec::default() };
     fleet_cache.change(|records| {
         records.clusters.insert("c".into(), Cluster { spec: Some((&spec).into()), ..Cluster::default() });
-        records.nodes.extend(nodes.into_iter().map(|node| (node.id.clone(), node)));
+        records.nodes.extend(nodes.into_iter().map(|node| (node.id.clone(), Box::new(node))));
     });
     send_verdict(fleet_cache);
 }
@@ -177,7 +177,7 @@ pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl I
 /// Delivers the verdict that a server would send for the cached records.
 fn send_verdict(fleet_cache: &FleetCache) {
     fleet_cache.change(|records| {
-        let (nodes, clusters) = (records.nodes.values().collect(), records.clusters.values().collect());
+        let (nodes, clusters) = (records.machines().collect(), records.clusters.values().collect());
         let verdict = muster_verdict::evaluate(&muster_verdict::FleetView {
             nodes,
             clusters,

@@ -95,10 +95,10 @@ impl TimelineChart {
         let is_selected = |it: &&Cluster| cluster.is_empty() || show::cluster_name(it) == cluster;
         let upgrades: Vec<Timeline> =
             records.clusters.values().filter(is_selected).filter_map(timeline::of_cluster).collect();
-        let turns = records.nodes.values().filter(has_started).flat_map(timeline::of_node);
+        let turns = records.machines().filter(has_started).flat_map(timeline::of_node);
         let stages = upgrades.iter().flat_map(|row| &row.bars).map(|bar| bar.from);
         let since = turns.map(|bar| bar.from).chain(stages).min().unwrap_or_default();
-        let timelines = records.nodes.values().filter(has_started).map(|node| (node, bars_since(node, since)));
+        let timelines = records.machines().filter(has_started).map(|node| (node, bars_since(node, since)));
         let timelines: Vec<MachineBars<'_>> = timelines.filter(|(_, bars)| !bars.is_empty()).collect();
         let all = timelines.len() + upgrades.len();
         let begin = if since > 0 && begin == RowAlignment::Auto { RowAlignment::Clock } else { begin };
@@ -107,8 +107,7 @@ impl TimelineChart {
         let fault = records.demo.as_ref().and_then(|demo| demo.fault.clone()).zip(picture.first);
         picture.mark =
             fault.and_then(|((time, words), first)| Some((time.checked_sub(first)?.min(picture.span), words)));
-        picture.critical_path =
-            CriticalPath::find(records.nodes.values().filter(|node| since == 0 && has_started(node)));
+        picture.critical_path = CriticalPath::find(records.machines().filter(|node| since == 0 && has_started(node)));
         Some(picture)
     }
 

@@ -113,7 +113,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
     let unrecognized = unrecognized_machines(view, view.role());
     let mut shown: BTreeSet<&str> = unrecognized.iter().map(|node| node.id.as_str()).collect();
     shown.extend(back.iter().chain(&listed).map(|known| known.machine.id.as_str()));
-    let others = view.nodes.values().filter(|node| may_approve(node, view.role()) && !shown.contains(node.id.as_str()));
+    let others = view.machines().filter(|node| may_approve(node, view.role()) && !shown.contains(node.id.as_str()));
     let others: Vec<&Node> = others.take(INDIVIDUAL_MAX).collect();
     let content = html! {
         h1 { "Approve machines" }

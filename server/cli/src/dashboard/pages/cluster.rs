@@ -25,8 +25,8 @@ const MACHINES_MAX: usize = 50;
 /// Renders the page of the named cluster, with status 404 if there is none.
 pub(super) fn page(view: &View<'_>, name: &str) -> Response {
     let Some(cluster) = view.cluster(name) else { return layout::not_found(view, Section::Clusters, "cluster") };
-    let nodes: Vec<&Node> = view.nodes.values().filter(|it| it.cluster == name && !it.name.is_empty()).collect();
-    let is_own = |id: &String| view.nodes.get(id).is_some_and(|node| node.cluster == name);
+    let nodes: Vec<&Node> = view.machines().filter(|it| it.cluster == name && !it.name.is_empty()).collect();
+    let is_own = |id: &String| view.node(id).is_some_and(|node| node.cluster == name);
     let content = html! {
         p.crumbs { a href="/clusters" { "Clusters" } }
         div #cluster data-live {

@@ -122,7 +122,7 @@ fn banners(view: &View<'_>) -> Markup {
 /// Renders the result of the last action, with an undo button if one applies.
 fn result(view: &View<'_>, Notice { title, outcome }: &Notice) -> Markup {
     let undo = outcome.undo.as_ref().and_then(|undo| Some((undo, undo.action_for_role(view.role())?)));
-    let waiting = view.nodes.values().find(|node| {
+    let waiting = view.machines().find(|node| {
         may_approve(node, view.role())
             && undo.is_some_and(|(undo, _)| undo.done.is_none() && !undo.nodes.contains(&node.id))
     });

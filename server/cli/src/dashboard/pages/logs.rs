@@ -45,7 +45,7 @@ pub(super) async fn show(
     let request = ReadUnitLogRequest { node: id.clone(), unit: unit.clone(), ..ReadUnitLogRequest::default() };
     let log = it.read_once(async move |session| read(request, session).await).await;
     let view = it.view();
-    let Some(node) = view.nodes.get(&id) else { return layout::not_found(&view, Section::Machines, "machine") };
+    let Some(node) = view.node(&id) else { return layout::not_found(&view, Section::Machines, "machine") };
     let runs =
         |it: &Unit| cluster::is_control_plane(node) || matches!(it, Unit::Kubelet | Unit::Containerd | Unit::Kernel);
     let units = Unit::VARIANTS.iter().filter(|it| view.may(Role::Admin) && runs(it)).map(<&str>::from);

@@ -54,7 +54,7 @@ pub(super) fn page(view: &View<'_>, params: &TableQuery) -> Markup {
 
 fn search(view: &View<'_>, TableQuery { search, sort, order, .. }: &TableQuery) -> Markup {
     let mut phases = BTreeSet::new();
-    phases.extend(view.nodes.values().map(Node::phase));
+    phases.extend(view.machines().map(Node::phase));
     html! {
         form.row #search role="search" {
             label.grow { "Search" input type="search" name="q" value=(search.text) placeholder="Name, serial, address, model, version"; }

@@ -229,9 +229,9 @@ fn stages(it: &Operation, rollout: Option<&Rollout>) -> Markup {
 /// Renders the machines that the operation is working on, their timeline, and the results so far.
 fn nodes(view: &View<'_>, it: &Operation) -> Markup {
     let own: Vec<&Node> = if it.targets.is_empty() {
-        view.nodes.values().filter(|node| node.cluster == it.cluster).collect()
+        view.machines().filter(|node| node.cluster == it.cluster).collect()
     } else {
-        it.targets.iter().filter_map(|target| view.nodes.get(&target.node)).collect()
+        it.targets.iter().filter_map(|target| view.node(&target.node)).collect()
     };
     let mut active: Vec<_> =
         own.iter().filter(|node| !it.done && !matches!(show::step(node), Step::Idle | Step::Queued)).collect();

@@ -25,7 +25,7 @@ pub(super) fn page(view: &View<'_>) -> Markup {
         div #needs data-live { (problems::list(view, |_| true)) }
         div.stats #totals data-live {
             (parts::stat("Clusters", &all.len().to_string(), &healthy))
-            (totals(&Totals::of(view.nodes.values(), &view.verdict), ""))
+            (totals(&Totals::of(view.machines(), &view.verdict), ""))
         }
         div.cards.halves {
             section #clusters data-live {
@@ -58,7 +58,7 @@ pub(super) fn totals(totals: &Totals, cluster: &str) -> Markup {
 /// Renders a link to the bulk approval page if several machines are pending.
 pub(super) fn approval_link(view: &View<'_>) -> Markup {
     let role = view.role();
-    let waiting = view.nodes.values().filter(|node| may_approve(node, role)).count();
+    let waiting = view.machines().filter(|node| may_approve(node, role)).count();
     html! {
         div.actions #pending data-live {
             @if waiting > 1 { a.button.main #together href="/approve" { "Review the " (waiting) " pending machines" } }

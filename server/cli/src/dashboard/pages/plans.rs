@@ -219,7 +219,7 @@ impl PatchQuery {
                 && (self.node.is_empty() || it.id == self.node)
                 && node::applies_to(action, it)
         };
-        let nodes: Vec<&Node> = view.nodes.values().filter(is_selected).collect();
+        let nodes: Vec<&Node> = view.machines().filter(is_selected).collect();
         let mut warnings: Vec<String> = nodes.iter().filter_map(|it| show::api_outage(cluster, it)).collect();
         // A finding's text may contain a measurement, which must not invalidate the review.
         let reviewed: Vec<_> = nodes.iter().map(|it| (&it.id, node::warnings(it).count())).collect();

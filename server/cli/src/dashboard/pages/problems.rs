@@ -32,7 +32,7 @@ pub(super) fn list(view: &View<'_>, is_shown: impl Fn(&Problem) -> bool) -> Mark
 /// Renders a problem with its cause and fix. The heading links to the page where the user can act.
 fn card(view: &View<'_>, problem: &Problem) -> Markup {
     let node = problem.nodes.first();
-    let waiting = node.and_then(|id| view.nodes.get(id)).filter(|node| may_approve(node, view.role()));
+    let waiting = node.and_then(|id| view.node(id)).filter(|node| may_approve(node, view.role()));
     let only = waiting.filter(|_| problem.nodes.len() == 1);
     let link = match (problem.kind(), node) {
         (Kind::MaintenanceStopped, _) => Some(parts::link("/operations", &[("cluster", &problem.subject)])),
