@@ -71,7 +71,7 @@ if [ -n "$input" ]; then
   version+='~dev' revision=unknown maintainer='Local build <root@localhost>' compression=none
   SOURCE_DATE_EPOCH=$(date +%s); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C GZIP_LEVEL=1
   echo 'This is a test package. Only release packages list the licences of their dependencies.' >"$work/licences.txt"
-  lay_out "$stage/laid-out"
+  stage_files "$stage/files"
   for package in muster muster-agent; do deb "$package"; done
   ls "$out"/muster{,-agent}_"$version-1_$architecture.deb"
   exit
@@ -102,8 +102,8 @@ done
 # A second loop, because each server package has the agents of all architectures.
 for machine in "${machines[@]}"; do
   select_machine "$machine"
-  lay_out "$stage/laid-out"
-  find "$stage/laid-out" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
+  stage_files "$stage/files"
+  find "$stage/files" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
   for package in muster muster-agent; do deb "$package"; done
   rpms
   archive

@@ -20,7 +20,7 @@ documents() { # PROGRAM: installs the documentation that every package includes
   gzip -9n <CHANGELOG.md >"$directory/changelog.gz"
 }
 
-lay_out() { # FOLDER: stages the file trees of both packages
+stage_files() { # FOLDER: stages the file trees of both packages
   local root=$1/muster manual=$stage/manual file page
   native muster manual "$manual"
   put 755 "$BIN/muster" usr/bin/muster
@@ -63,7 +63,7 @@ lay_out() { # FOLDER: stages the file trees of both packages
 
 deb() { # PACKAGE
   local root=$stage/deb-$1 name
-  cp -a "$stage/laid-out/$1" "$root"
+  cp -a "$stage/files/$1" "$root"
   mkdir -p "$root/DEBIAN" "$root/usr/share/lintian/overrides"
   [ ! -e "$root/usr/share/zsh" ] || mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
   install -m 644 "deploy/packages/deb/$1/lintian" "$root/usr/share/lintian/overrides/$1"
@@ -82,14 +82,14 @@ rpms() {
   local package
   for package in muster muster-agent; do
     # Only here: a deb refers to the copy in /usr/share/common-licenses.
-    install -D -m 644 LICENSE "$stage/laid-out/$package/usr/share/licenses/$package/LICENSE"
+    install -D -m 644 LICENSE "$stage/files/$package/usr/share/licenses/$package/LICENSE"
     # List the package's own directories too, because rpm removes only those that it owns.
-    (cd "$stage/laid-out/$package" && find . -type d -path '*/muster*' -printf '%%dir /%P\n' -o -type f -printf '/%P\n' | sort |
-      sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|; s|^/usr/share/licenses/|%license &|') >"$stage/laid-out/$package.files"
+    (cd "$stage/files/$package" && find . -type d -path '*/muster*' -printf '%%dir /%P\n' -o -type f -printf '/%P\n' | sort |
+      sed 's|^/etc/|%config(noreplace) &|; s|^/usr/share/doc/|%doc &|; s|^/usr/share/licenses/|%license &|') >"$stage/files/$package.files"
   done
   rpmbuild --quiet -bb --target "$machine" \
     --define "_topdir $stage/rpm" --define "_rpmdir $out" --define "_rpmfilename %%{name}-%%{version}-%%{release}.%%{arch}.rpm" \
-    --define "laid_out $stage/laid-out" --define "muster_version $version" --define "packager_of_muster $maintainer" \
+    --define "staged_files $stage/files" --define "muster_version $version" --define "packager_of_muster $maintainer" \
     --define "commit $revision" --define "day_of_commit $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" deploy/packages/muster.spec >/dev/null
 }
 
@@ -108,7 +108,7 @@ image() { # builds an OCI layout with a Docker manifest, for `podman load`, `doc
   local root=$stage/image layout=$stage/oci layer config manifest
   local own=(run/muster-user var/lib/muster var/lib/muster-seal)
   mkdir -p "$root"/{etc,tmp,usr} "${own[@]/#/$root/}" "$layout/blobs/sha256"
-  (cd "$stage/laid-out/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
+  (cd "$stage/files/muster" && cp -a --parents usr/bin/muster usr/lib/muster "$root/")
   install -D -m 644 -t "$root/usr/share/doc/muster" LICENSE "$work/licences.txt"
   echo 'muster:x:65532:65532:Muster server:/run/muster-user:/' >"$root/etc/passwd"
   blob() { # stores standard input as a blob and prints its descriptor

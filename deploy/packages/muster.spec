@@ -43,10 +43,10 @@ Its service starts only if a fleet is configured: by the kernel
 command line, a credential, or /etc/muster/agent.toml.
 
 %install
-cp -a %{laid_out}/muster/. %{laid_out}/muster-agent/. %{buildroot}/
+cp -a %{staged_files}/muster/. %{staged_files}/muster-agent/. %{buildroot}/
 
-%files -f %{laid_out}/muster.files
-%files -n muster-agent -f %{laid_out}/muster-agent.files
+%files -f %{staged_files}/muster.files
+%files -n muster-agent -f %{staged_files}/muster-agent.files
 
 %post
 systemd-sysusers muster.conf || :

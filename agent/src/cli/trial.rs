@@ -50,8 +50,9 @@ async fn test_and_install(build: &Build) -> Result<(), String> {
     if status.code() != Some(PASSED.into()) {
         return Err(format!("ended during its trial ({status})"));
     }
-    // keepalived runs the installed binary, and gives up the virtual IP if it fails.
-    if passes_health_check(&build.path).await && !passes_health_check(&build.trial_path()).await {
+    // keepalived runs the installed binary, and gives up the virtual IP if it fails. While the node's API server is
+    // down, the check proves nothing about the update, so that also ends the trial.
+    if !passes_health_check(&build.trial_path()).await {
         return Err("fails the health check of the virtual IP".to_owned());
     }
     std::fs::rename(build.trial_path(), &build.path).map_err(|error| format!("cannot be installed: {error}"))

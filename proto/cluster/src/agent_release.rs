@@ -20,7 +20,7 @@ pub const BYTES_MAX: u64 = 256 << 20;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Display, EnumString)]
 #[strum(serialize_all = "kebab-case")]
 pub enum SelfUpdate {
-    /// It was built without a release key.
+    /// The agent was built without a release key.
     #[default]
     #[strum(serialize = "")]
     NoReleaseKey,
@@ -30,7 +30,7 @@ pub enum SelfUpdate {
     OptedOut,
     /// The binary's directory cannot be written.
     ReadOnly,
-    /// It can.
+    /// The agent accepts signed releases.
     Enabled,
 }
 
