@@ -91,7 +91,8 @@ prepare_packages() {
 }
 
 prepare_release-tools() {
-  install_packages binutils cpio createrepo-c dosfstools e2fsprogs fdisk gcc-aarch64-linux-gnu git gpg gpg-agent iproute2 jq libc6-dev-arm64-cross \
+  dpkg --add-architecture arm64
+  install_packages binutils cpio createrepo-c dosfstools e2fsprogs fdisk gcc-aarch64-linux-gnu git gpg gpg-agent iproute2 jq libc6-dev:arm64 \
     minisign mmdebstrap mtools qemu-user reprepro rpm skopeo zstd
 }
 

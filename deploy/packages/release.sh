@@ -25,7 +25,10 @@ check_release_inputs() {
   require 'createrepo-c gpg gpg-agent minisign reprepro rpm' createrepo_c gpg minisign reprepro rpmsign
   check_keys
   [ -z "$(ls -A "$out")" ] || fail "$out is not empty, and its files would be signed too. Next: choose another directory with --out"
-  require 'gcc-aarch64-linux-gnu libc6-dev-arm64-cross' aarch64-linux-gnu-gcc
+  require '--no-install-recommends gcc-aarch64-linux-gnu' aarch64-linux-gnu-gcc
+  # The compiler prefers libc6-dev-arm64-cross, which gets no security updates.
+  [ "$(realpath "$(aarch64-linux-gnu-gcc -print-file-name=libc.a)")" = /usr/lib/aarch64-linux-gnu/libc.a ] ||
+    fail "the aarch64 binaries need the glibc of libc6-dev:arm64. Next: tests/prepare.sh release-tools; apt remove libc6-dev-arm64-cross"
   [ -d "$(rustc --print target-libdir --target aarch64-unknown-linux-gnu)" ] ||
     fail "Rust cannot build for aarch64. Next: rustup target add aarch64-unknown-linux-gnu"
 }

@@ -52,6 +52,7 @@ tar -xOf "muster-os-$version-x86_64.tar" --wildcards '*/packages.txt' | grep '^l
 
 section "the notices and the bill of materials are complete"
 jq -e '["aws-lc", "glibc", "libgcc", "mimalloc", "rust-std", "tokio", "zstd"] - [.components[].name] == []' ./*.cdx.json
+[ "$(jq '[.components[] | select(.name == "glibc")] | length' ./*.cdx.json)" = 1 ] || die "the architectures have different versions of glibc"
 jq -r '.components[] | select(.purl) | "==== \(.name) \(.version):"' ./*.cdx.json |
   while read -r heading; do grep -qF "$heading" licences.txt || die "licences.txt lacks $heading"; done
 for text in 'Meta Platforms' 'Daan Leijen' 'fiat-crypto' 'GNU LESSER GENERAL PUBLIC LICENSE' 'GCC RUNTIME LIBRARY EXCEPTION' 'Rust Standard Library'; do
