@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # static.sh: builds static binaries for packages. Sourced from the repository root.
 
-# Use the commit time for timestamps in binaries and packages.
+# Use the commit time for timestamps in packages.
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct); export SOURCE_DATE_EPOCH TZ=UTC LC_ALL=C
 
 # build_static PROGRAM CARGO_PROFILE FOLDER [MACHINE]: builds FOLDER/PROGRAM for x86_64 or aarch64, by default for this host.
@@ -18,8 +18,9 @@ build_static() {
   features=$(cargo tree "${selection[@]}" --edges normal,build --prefix none --format '{p} {f}')
   if grep -E '[ ,](testing|test-util)([ ,]|$)' <<<"$features" >&2; then echo "error: $program would contain test hooks" >&2; return 1; fi
   # CARGO_ENCODED_RUSTFLAGS allows spaces in paths, and RUSTFLAGS does not. The two unset variables only speed up tests.
+  # rust-embed, which age uses, compiles SOURCE_DATE_EPOCH in without telling Cargo. A cached build would keep that of an earlier commit.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \
-    env -u AWS_LC_SYS_NO_JITTER_ENTROPY -u RUSTC_WORKSPACE_WRAPPER CARGO_INCREMENTAL=0 \
+    env -u AWS_LC_SYS_NO_JITTER_ENTROPY -u RUSTC_WORKSPACE_WRAPPER CARGO_INCREMENTAL=0 SOURCE_DATE_EPOCH=1 \
     cargo build "${selection[@]}" --profile "$profile" --bin "$program"
   cp "$build/$target/$profile/$program" "$directory/"
 }
