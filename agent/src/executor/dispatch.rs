@@ -2,7 +2,7 @@
 
 use crate::instruction::JobKind;
 use crate::jobs::deadline::Deadline;
-use crate::jobs::kubeadm::{Kubeadm, kubelet_certificate};
+use crate::jobs::kubeadm::{Kubeadm, cni_state, kubelet_certificate};
 use crate::jobs::virtual_ip::{self, preflight};
 use crate::jobs::{Job, JobReporter, etcd_backup, failed, os_install, reboot, update};
 use crate::report::JobResult;
@@ -105,6 +105,11 @@ impl Kubeadm {
                 tracing::warn!("deleted the kubelet's empty serving certificate; the kubelet generates a new one")
             }
             Err(error) => tracing::error!(%error, "cannot delete the kubelet's empty serving certificate"),
+        }
+        match cni_state::remove_empty_files(self.host.as_ref()) {
+            Ok(0) => {}
+            Ok(count) => tracing::warn!(count, "deleted files in /var/lib/cni that were empty, as after a power cut"),
+            Err(error) => tracing::error!(%error, "cannot delete the empty files in /var/lib/cni"),
         }
         if self.host.exists("/etc/kubernetes/kubelet.conf")
             && let Err(error) = kubelet_certificate::enable_rotation(self.host.as_ref())

@@ -10,6 +10,7 @@ pub(crate) mod call;
 mod cause;
 pub(super) mod certificates;
 pub(crate) mod change_detection;
+pub(crate) mod cni_state;
 pub(crate) mod control_plane;
 pub(crate) mod existing_node;
 pub(super) mod hints;

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::host::{Call, Host};
 use crate::jobs::JobReporter;
-use crate::jobs::kubeadm::Kubeadm;
+use crate::jobs::kubeadm::{Kubeadm, cni_state};
 use crate::jobs::preflight::network::{CNI_INTERFACE_PREFIXES, subnets};
 
 /// The list of the files and interfaces that existed before the join, one per line.
@@ -20,7 +20,7 @@ const BEFORE_JOIN: &str = "/var/lib/muster-pod-network/before-join";
 /// The directory of CNI configuration, in which an OS image may ship files of its own.
 const CONFIGURATION: &str = "/etc/cni/net.d";
 /// The directories in which plugins keep address allocations and cached results.
-const STATE: [&str; 4] = ["/var/lib/cni", "/var/lib/cni/networks", "/var/lib/cni/results", "/run/flannel"];
+const STATE: [&str; 4] = ["/var/lib/cni", cni_state::NETWORKS, cni_state::RESULTS, "/run/flannel"];
 /// The name prefixes of the iptables chains of kube-proxy, the kubelet and common plugins. `CNI-`
 /// is omitted, because Podman and nerdctl also use it.
 const CHAIN_PREFIXES: [&str; 4] = ["KUBE-", "FLANNEL-", "cali-", "CILIUM_"];
