@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::scrub::Scrubber;
+use super::traces::KUBELET_SOCKET;
 use crate::host::commands::output;
 use crate::host::{Host, Tail};
 use crate::jobs::JobReporter;
@@ -218,16 +219,19 @@ pub(crate) struct Restarts {
 }
 
 /// Reads the logs of the static Pod `name`. Returns `None` if its container has never been restarted,
-/// or has not run within the kubelet's longest backoff.
+/// or has not run within the kubelet's longest backoff or since the kubelet started.
 pub(crate) fn restarts(host: &dyn Host, name: &str) -> Option<Restarts> {
     let names = |dir: &str| host.entries(dir).unwrap_or_default().into_iter().map(|entry| entry.name);
     let since_ms = host.unix_ms().saturating_sub(RESTART_BACKOFF_MAX_MS);
+    // A kubelet starts without backoffs, and the agent restarts it whenever it terminates a Pod itself.
+    let kubelet_ms = host.written_ms(KUBELET_SOCKET);
     // The kubelet names each log after the restart count, and may keep only the newest.
     let runs_of = |pod: String| {
         let dir = format!("{POD_LOGS}/{pod}/{name}");
         let run = |file: String| {
             let count: u32 = file.strip_suffix(".log")?.parse().ok()?;
-            Some((count, fresh(host, &format!("{dir}/{file}"), since_ms)?))
+            let tail = fresh(host, &format!("{dir}/{file}"), since_ms)?;
+            (tail.written_ms >= kubelet_ms).then_some((count, tail))
         };
         let mut runs: Vec<(u32, Tail)> = names(&dir).filter_map(run).collect();
         runs.sort_by_key(|(count, _)| *count);

@@ -100,6 +100,11 @@ async fn connection_error_explains_why_the_tunnel_target_is_down() {
     assert_eq!(cause().await, "kube-apiserver is crash-looping: discovery failed: walpb: crc mismatch");
 
     let file = std::fs::File::open(root.path().join(&log(3)[1..])).unwrap();
+    let kubelet_start = std::fs::metadata(root.path().join(&socket[1..])).unwrap().modified().unwrap();
+    file.set_modified(kubelet_start - Duration::from_secs(1)).unwrap();
+    assert!(cause().await.starts_with("kube-apiserver is not running"), "this kubelet has yet to start it");
+
+    kubeadm.host.remove(socket).unwrap();
     file.set_modified(std::time::UNIX_EPOCH).unwrap();
     assert!(cause().await.starts_with("kube-apiserver is not running"), "the crash is old");
 }
