@@ -4,7 +4,7 @@
 //! reports its Pods as not Ready until their next readiness probe (KEP-4781), so DNS would have no endpoint.
 
 use k8s_openapi::api::core::v1::Pod;
-use kube::{Client, ResourceExt as _};
+use kube::Client;
 use muster_cluster::maintenance::{drain::DrainOptions, gates::AddonProblem};
 
 use super::{
@@ -21,15 +21,22 @@ use crate::kubernetes::{
 pub(super) struct Spreader {
     /// The run of the rollout that `evicted` belongs to.
     run: u64,
-    /// The UID of the evicted replica, and the number of replicas at that time.
-    evicted: Option<(Option<String>, usize)>,
+    /// Whether this leader has evicted a replica.
+    has_evicted: bool,
 }
 
 /// Returns a replica that can move, if several are Ready and all are on one Node.
-fn colocated(replicas: &[Pod]) -> Option<&Pod> {
+fn colocated<'a>(replicas: &[&'a Pod]) -> Option<&'a Pod> {
     let [first, _, ..] = replicas else { return None };
-    let is_beside = |it: &Pod| pod::is_ready(it) && pod::node_name(it) == pod::node_name(first);
+    let is_beside = |it: &&Pod| pod::is_ready(it) && pod::node_name(it) == pod::node_name(first);
     (replicas.iter().all(is_beside) && pod::controller(first).is_some()).then_some(first)
+}
+
+/// Checks whether a replica's replacement is missing or still starting. An earlier leader may have evicted it.
+fn is_moving(replicas: &[&Pod]) -> bool {
+    let (leaving, staying): (Vec<&Pod>, Vec<&Pod>) = replicas.iter().partition(|it| pod::is_terminating(it));
+    let is_starting = |it: &&Pod| !pod::is_ready(it) && !pod::is_unschedulable(it);
+    staying.iter().any(is_starting) || (!leaving.is_empty() && staying.len() < 2)
 }
 
 impl Spreader {
@@ -42,22 +49,19 @@ impl Spreader {
         held: impl FnOnce() -> Option<String>,
     ) -> Result<Option<AddonProblem>, LinkError> {
         if self.run != run {
-            *self = Self { run, evicted: None };
+            *self = Self { run, has_evicted: false };
         }
+        let (ready, down): (Vec<_>, Vec<_>) = node_rows(api).await?.into_iter().partition(|row| row.ready);
+        // A replica on a Node that is down neither starts nor ends.
+        let replicas =
+            Vec::from_iter(replicas.iter().filter(|it| down.iter().all(|row| row.name != pod::node_name(it))));
         let moving = || "a DNS replica is moving to another Node".to_owned();
-        let wait = match (&self.evicted, colocated(replicas)) {
-            (Some((uid, count)), _) => {
-                let is_settled = |it: &Pod| pod::is_ready(it) || pod::is_unschedulable(it);
-                let is_replaced = replicas.iter().filter(|it| is_settled(it)).count() >= *count;
-                // An autoscaler may have lowered the number of replicas.
-                let is_over = replicas.iter().all(|it| it.uid() != *uid && is_settled(it));
-                (!is_replaced && !is_over).then(moving)
-            }
-            (None, Some(replica)) if node_rows(api).await?.iter().filter(|row| row.ready).count() > 1 => match held() {
+        let wait = match colocated(&replicas).filter(|_| !self.has_evicted && ready.len() > 1) {
+            Some(replica) => match held() {
                 Some(why) => Some(why),
                 None => match evict(api, replica, &DrainOptions::default(), false).await {
                     None | Some(BlockReason::Terminating) => {
-                        self.evicted = Some((replica.uid(), replicas.len()));
+                        self.has_evicted = true;
                         Some(moving())
                     }
                     // All replicas are Ready, so waiting would not change a budget's answer.
@@ -65,7 +69,7 @@ impl Spreader {
                     Some(why) => Some(why.describe(&full_name(&replica.metadata))),
                 },
             },
-            (None, _) => None,
+            None => is_moving(&replicas).then(moving),
         };
         Ok(wait.map(|message| AddonProblem { message, is_of_rollout: true, ..AddonProblem::default() }))
     }
@@ -78,19 +82,41 @@ mod tests {
     use super::*;
     use crate::kubernetes::http_calls::parse;
 
+    fn replica(&(node, state): &(&str, &str)) -> Pod {
+        let owner =
+            json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "a", "uid": "1", "controller": true });
+        let deleted = (state == "Terminating").then_some("2026-01-01T00:00:00Z");
+        let conditions = match state {
+            "Ready" | "Terminating" => json!([{ "type": "Ready", "status": "True" }]),
+            "Unschedulable" => json!([{ "type": "PodScheduled", "status": "False", "reason": state }]),
+            _ => json!([]),
+        };
+        let metadata = json!({ "ownerReferences": [owner], "deletionTimestamp": deleted });
+        let spec = json!({ "nodeName": node, "containers": [] });
+        parse(json!({ "metadata": metadata, "spec": spec, "status": { "conditions": conditions } })).unwrap()
+    }
+
+    fn holds(check: impl Fn(&[&Pod]) -> bool, all: &[(&str, &str)]) -> bool {
+        check(&Vec::from_iter(&Vec::from_iter(all.iter().map(replica))))
+    }
+
     #[test]
     fn replica_moves_only_if_another_keeps_serving_on_the_same_node() {
-        let replica = |(node, ready): &(&str, &str)| -> Pod {
-            let owner =
-                json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "a", "uid": "1", "controller": true });
-            let status = json!({ "conditions": [{ "type": "Ready", "status": ready }] });
-            let spec = json!({ "nodeName": node, "containers": [] });
-            parse(json!({ "metadata": { "ownerReferences": [owner] }, "spec": spec, "status": status })).unwrap()
-        };
-        let moves = |all: &[(&str, &str)]| colocated(&Vec::from_iter(all.iter().map(replica))).is_some();
-        assert!(moves(&[("a", "True"), ("a", "True")]));
-        assert!(!moves(&[("a", "True"), ("b", "True")]));
-        assert!(!moves(&[("a", "True"), ("a", "False")]));
-        assert!(!moves(&[("a", "True")]));
+        let moves = |all| holds(|it| colocated(it).is_some(), all);
+        assert!(moves(&[("a", "Ready"), ("a", "Ready")]));
+        assert!(!moves(&[("a", "Ready"), ("b", "Ready")]));
+        assert!(!moves(&[("a", "Ready"), ("a", "Pending")]));
+        assert!(!moves(&[("a", "Ready")]));
+    }
+
+    #[test]
+    fn replicas_alone_show_a_move_until_the_replacement_is_ready_or_unschedulable() {
+        let waits = |all| holds(is_moving, all);
+        assert!(waits(&[("a", "Ready"), ("a", "Terminating")]));
+        assert!(waits(&[("a", "Ready"), ("", "Pending")]));
+        assert!(waits(&[("a", "Ready"), ("a", "Terminating"), ("b", "Pending")]));
+        assert!(!waits(&[("a", "Ready"), ("a", "Terminating"), ("b", "Ready")]));
+        assert!(!waits(&[("a", "Ready"), ("", "Unschedulable")]));
+        assert!(!waits(&[("a", "Ready")]));
     }
 }
