@@ -392,6 +392,7 @@ impl Session {
             JobEvent::Probed(evidence) => self.step(Input::Probed(evidence)),
             JobEvent::Ended(key, outcome, elapsed_ms) => {
                 self.stops.remove(&key);
+                self.update.end_job(&key);
                 let outcome = self.unless_interrupted(&key, outcome);
                 // Send the step's output before its result.
                 if let Some(link) = &self.link {

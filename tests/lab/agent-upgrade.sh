@@ -11,7 +11,7 @@
 #   rotation   A CA rotation moves a DNS replica, but not during a pause. The agents are upgraded in its first and last pass.
 #   rollout    The agents are upgraded during a configuration change.
 #   power-cut  The canary loses power during its trial, and right after the rename, with and without a sync.
-#   restore    The cluster is restored during the canary's trial.
+#   restore    The cluster is restored during the canary's trial, and the second cluster is upgraded meanwhile. Needs `paused`.
 set -euo pipefail
 SECTIONS=(upgrade revert bad-check paused rotation rollout power-cut restore)
 # shellcheck source=tests/lab/sections.sh
@@ -206,9 +206,7 @@ cut_power() { # trial|rename [sync]
   installed=$(versions n2)
   next_release
   [ "$1" = trial ] || installed=$VERSION
-  # containerd does not sync its CNI cache, and cannot restart a Pod whose entry is empty.
   require 120 "the canary has started its Pods" has_started_pods n2
-  node exec n2 sync --file-system /var/lib
   suspend_canary "$1"
   check "at the $1, $installed is installed" "$(node exec n2 "$PROGRAM" version)" "muster-agent $installed"
   [ -z "${2:-}" ] || node exec n2 sync /usr/local/bin
@@ -236,6 +234,8 @@ test_restore() {
   restoring=$!
   check_fails "the restore ends the upgrade" await_operation
   check_output restore
+  check_succeeds "the other cluster is upgraded meanwhile" upgrade_agents
+  check_output 'not upgrading n1.*being restored'
   node exec n2 kill -CONT "$(agent_pid n2)"
   wait "$restoring" || { cat "$WORK/restore.txt"; false; }
   forget_writes_since "$taken"

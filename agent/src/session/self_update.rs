@@ -24,6 +24,15 @@ pub(super) enum UpdateStage {
     Unwanted,
 }
 
+impl UpdateStage {
+    /// Drops the update that `job` has staged, if any. Its trial would otherwise interrupt the next job.
+    pub(super) fn end_job(&mut self, job: &Key) {
+        if matches!(self, Self::Staged(staged) if staged == job) {
+            *self = Self::None;
+        }
+    }
+}
+
 impl Session {
     /// Evaluates `instruction` for an agent on trial, and holds all its jobs.
     pub(super) fn hold_during_trial(&mut self, instruction: &mut Instruction) {

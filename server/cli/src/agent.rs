@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use muster_cluster::agent_release::{self, BINARY, SelfUpdate, Statement};
 use muster_cluster::artifact::ArtifactKind;
-use muster_proto::admin::v1::{ListNodesRequest, Node, UpgradeAgentsRequest, maintain_nodes_request::Action};
+use muster_proto::admin::v1::{
+    Cluster, ListNodesRequest, Node, UpgradeAgentsRequest, cluster_restore::Stage, maintain_nodes_request::Action,
+};
 
 use crate::artifact::{self, ArtifactFiles, Local};
 use crate::client::{Session, request_id};
@@ -76,13 +78,19 @@ impl Release {
     }
 
     /// Returns why this release cannot be installed on `node`.
-    fn obstacle(&self, node: &Node) -> Option<&'static str> {
+    fn obstacle(&self, node: &Node, clusters: &[Cluster]) -> Option<&'static str> {
         let facts = node.facts.clone().unwrap_or_default();
         let is_newer = agent_release::compare(&node.agent_version, &self.version) == Some(Ordering::Greater);
         let is_leaving = node.maintenance.as_ref().is_some_and(|it| !it.removal_stage.is_empty());
+        let cluster = clusters.iter().find(|it| it.spec.as_ref().is_some_and(|spec| spec.name == node.cluster));
+        let restore = cluster.and_then(|it| it.restore.as_ref());
         let obstacles = [
             (is_newer, "the agent is newer, and is never downgraded"),
             (!self.agents.contains_key(&facts.architecture), "the directory has no agent for this architecture"),
+            (
+                restore.is_some_and(|it| it.stage() < Stage::Rejoin),
+                "the cluster is being restored; repeat the command later",
+            ),
             (
                 is_leaving || !maintenance::node::applies_to(Action::RestartKubelet, node),
                 "not a working member of a cluster",
@@ -111,7 +119,8 @@ pub(crate) async fn run(
     let (version, mut groups) = (&release.version, BTreeMap::<_, Vec<&Node>>::new());
     nodes.retain(|node| agent_release::compare(&node.agent_version, version) != Some(Ordering::Equal));
     nodes.sort_by(|one, other| one.name.cmp(&other.name));
-    nodes.iter().for_each(|node| groups.entry(release.obstacle(node)).or_default().push(node));
+    let clusters = session.clusters("").await?;
+    nodes.iter().for_each(|node| groups.entry(release.obstacle(node, &clusters)).or_default().push(node));
     let targets = groups.remove(&None).unwrap_or_default();
     for (why, left) in &groups {
         console.warn(&plain(&format!(

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use muster_cluster::JobArgument;
+use strum::VariantArray as _;
 
 use super::{Kind, Work, nothing_to_retry};
 use crate::{
@@ -108,6 +109,13 @@ impl Kind {
     /// Returns the job that this kind of operation runs on each target, if it consists of one job.
     pub fn job(self) -> Option<JobKind> {
         self.work().pass()?.job
+    }
+}
+
+impl Job {
+    /// Checks whether this job is all that an operation does on its node.
+    pub(crate) fn is_whole_operation(&self) -> bool {
+        Kind::VARIANTS.iter().any(|kind| kind.job().is_some() && kind.work().owns(self))
     }
 }
 

@@ -100,7 +100,13 @@ impl State {
         };
         self.event(stage == RestoreStage::Prepare || !problem.is_empty(), reason, text, Some(id.clone()), None);
         match stage {
-            RestoreStage::Prepare => self.pause(id, PauseReason::Restoring),
+            RestoreStage::Prepare => {
+                // The restore ends the operations of these jobs, so nothing would report their results.
+                self.update_nodes_of(id, |node| {
+                    node.withdraw_jobs(Job::is_whole_operation, msg::cluster_is_restored(), now_ms)
+                });
+                self.pause(id, PauseReason::Restoring);
+            }
             RestoreStage::Stop => self.supersede_control_planes(id),
             RestoreStage::Start => self.revert_cluster_records(id),
             RestoreStage::Rejoin => self.reconcile_nodes(id),

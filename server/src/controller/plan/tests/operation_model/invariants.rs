@@ -162,6 +162,7 @@ impl Model {
         }
         for at in 0..MACHINES {
             self.watch_drain(at);
+            self.check_ended_operations(at);
             let is_new = |job: &&Job| !self.memory.nodes[at].jobs.contains(&(job.id.clone(), job.created_ms));
             let new: Vec<Job> = self.instructions(at).filter(is_new).cloned().collect();
             new.iter().for_each(|job| self.check_job(at, job));
@@ -189,6 +190,16 @@ impl Model {
         };
         let what = format!("the power-off of {}", machine.name);
         self.check_start(&checks, waived_by(self.memory.nodes[at].power), &what);
+    }
+
+    /// Checks that machine `at` has no job of an operation that a restore has ended.
+    fn check_ended_operations(&mut self, at: usize) {
+        let is_left = self.instructions(at).any(|job| {
+            matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent)
+                && !matches!(job.argument(), JobArgument::Restore(_))
+        });
+        let holds = !(is_left && self.cluster().is_restoring());
+        self.require(holds, Invariant::Restore, "a job that outlives its operation");
     }
 
     fn watch_drain(&mut self, at: usize) {
