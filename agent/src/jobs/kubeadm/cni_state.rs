@@ -34,7 +34,7 @@ pub(crate) fn remove_empty_files(host: &dyn Host) -> io::Result<usize> {
 #[cfg(test)]
 mod tests {
     use std::fs::File;
-    use std::time::{Duration, SystemTime};
+    use std::time::{Duration, UNIX_EPOCH};
 
     use super::*;
     use crate::host::Machine;
@@ -55,7 +55,7 @@ mod tests {
         for (name, content, age_s, _) in files {
             let path = format!("/var/lib/cni/{name}");
             host.write_atomic(&path, 0o600, content.as_bytes()).unwrap();
-            let written = SystemTime::now() - Duration::from_secs(age_s);
+            let written = UNIX_EPOCH + Duration::from_millis(host.unix_ms()) - Duration::from_secs(age_s);
             File::open(host.real_path(&path)).unwrap().set_modified(written).unwrap();
         }
         assert_eq!(remove_empty_files(&host).unwrap(), 3);
