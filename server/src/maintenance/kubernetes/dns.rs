@@ -19,7 +19,7 @@ use crate::kubernetes::{
 /// Moves one replica in each run. It does not try again, because the scheduler may have no other Node for it.
 #[derive(Default)]
 pub(super) struct Spreader {
-    /// The run of the rollout that `evicted` belongs to.
+    /// The run of the rollout that `has_evicted` belongs to.
     run: u64,
     /// Whether this leader has evicted a replica.
     has_evicted: bool,

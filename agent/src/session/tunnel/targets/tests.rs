@@ -100,11 +100,12 @@ async fn connection_error_explains_why_the_tunnel_target_is_down() {
     assert_eq!(cause().await, "kube-apiserver is crash-looping: discovery failed: walpb: crc mismatch");
 
     let file = std::fs::File::open(root.path().join(&log(3)[1..])).unwrap();
-    let kubelet_start = std::fs::metadata(root.path().join(&socket[1..])).unwrap().modified().unwrap();
-    file.set_modified(kubelet_start - Duration::from_secs(1)).unwrap();
-    assert!(cause().await.starts_with("kube-apiserver is not running"), "this kubelet has yet to start it");
+    let socket = root.path().join(&socket[1..]);
+    file.set_modified(std::fs::metadata(&socket).unwrap().modified().unwrap() - Duration::from_secs(1)).unwrap();
+    assert!(cause().await.starts_with("kube-apiserver is not running: 127"), "this kubelet has yet to start it");
 
-    kubeadm.host.remove(socket).unwrap();
+    assert!(std::process::Command::new("touch").args(["-d", "@0"]).arg(socket).status().unwrap().success());
+    assert!(cause().await.contains(CRASH_LOOPING), "the kubelet is older than the crash");
     file.set_modified(std::time::UNIX_EPOCH).unwrap();
-    assert!(cause().await.starts_with("kube-apiserver is not running"), "the crash is old");
+    assert!(cause().await.starts_with("kube-apiserver is not running: 127"), "the crash is old");
 }
