@@ -95,6 +95,9 @@ test_etcd() {
 }
 
 test_domains() {
+  # A node with a failing DNS replica would go first, and earlier sections have restarted n3.
+  wait_for_observer
+  wait_until_healthy 180
   # Without domains, both pools would begin at once with n3 and n5.
   edit_spec 'pool("worker"; .kubelet.maxPods = 90) | pool("storage"; .kubelet.maxPods = 90)'
   watch_nodes
