@@ -2,7 +2,7 @@
 # agent-upgrade.sh [SECTION…]: upgrades agents that run under systemd, with releases that a throwaway key has signed. Requires root.
 #
 # The cluster `lab` has the control plane n1, with a virtual IP, and the worker n2. The cluster `second` has only n3, whose agent is
-# packaged until the section `paused`. Needs `tests/prepare.sh minisign`.
+# packaged until the section `paused` or `restore`. Needs `tests/prepare.sh minisign`.
 #
 #   upgrade    No process of the cluster restarts, the virtual IP stays, and the packaged agent is listed and left.
 #   revert     An agent that cannot connect is reverted, and the operation stops at the canary until it is retried.
@@ -11,7 +11,7 @@
 #   rotation   A CA rotation moves a DNS replica, but not during a pause. The agents are upgraded in its first and last pass.
 #   rollout    The agents are upgraded during a configuration change.
 #   power-cut  The canary loses power during its trial, and right after the rename, with and without a sync.
-#   restore    The cluster is restored during the canary's trial, and the second cluster is upgraded meanwhile. Needs `paused`.
+#   restore    The cluster is restored during the canary's trial, and the second cluster is upgraded meanwhile.
 set -euo pipefail
 SECTIONS=(upgrade revert bad-check paused rotation rollout power-cut restore)
 # shellcheck source=tests/lab/sections.sh
@@ -139,12 +139,17 @@ test_bad-check() {
   muster operation cancel "$OPERATION" --yes
 }
 
-test_paused() {
-  local old client
-  old=$(versions n1 n2)
+enable_self_update_on_n3() {
+  if node exec n3 test -e "$PROGRAM"; then return; fi
   install_binary n3 0.1.0
   node exec n3 systemctl restart muster-agent
   check_eventually 30 "n3 can update itself" yes describe_matches n3 'Self-update.*enabled'
+}
+
+test_paused() {
+  local old client
+  old=$(versions n1 n2)
+  enable_self_update_on_n3
   muster cluster pause lab
   next_release
   upgrade_agents &
@@ -228,6 +233,7 @@ test_power-cut() {
 test_restore() {
   local number old restoring taken=$EPOCHREALTIME
   number=$(take_snapshot) old=$(versions n1)
+  enable_self_update_on_n3
   next_release
   suspend_canary trial
   muster cluster restore lab --snapshot "$number" --yes --timeout 5m >"$WORK/restore.txt" 2>&1 &
@@ -236,6 +242,7 @@ test_restore() {
   check_output restore
   check_succeeds "the other cluster is upgraded meanwhile" upgrade_agents
   check_output 'not upgrading n1.*being restored'
+  check_upgraded n3
   node exec n2 kill -CONT "$(agent_pid n2)"
   wait "$restoring" || { cat "$WORK/restore.txt"; false; }
   forget_writes_since "$taken"
