@@ -13,6 +13,10 @@ build_static() {
   local paths=("$PWD=muster" "$build=muster/target" "${CARGO_HOME:-$HOME/.cargo}=cargo")
   local flags=(-Ctarget-feature=+crt-static "${paths[@]/#/--remap-path-prefix=}")
   [ "$machine" = "$(uname -m)" ] || flags+=("-Clinker=$machine-linux-gnu-gcc")
+  # Packed relocations (DT_RELR) and merged strings shrink the boot archive. glibc supports the former from 2.36, and Debian 12's linker only on x86_64.
+  if [ "$profile/$machine" = agent/x86_64 ] && printf '%s\n' 'glibc 2.36' "$(getconf GNU_LIBC_VERSION)" | sort -C -V; then
+    flags+=('-Clink-arg=-Wl,-z,pack-relative-relocs,-O2')
+  fi
   # Without --package, Cargo enables the features that any workspace member needs, including the tests' hooks.
   local selection=(--locked --target "$target" --package "${program/%muster/muster-server}") features
   features=$(cargo tree "${selection[@]}" --edges normal,build --prefix none --format '{p} {f}')

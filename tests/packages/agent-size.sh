@@ -2,7 +2,7 @@
 # agent-size.sh: builds the static agent as the packages do, and checks the size of its boot archive, which a machine downloads at every
 # network boot. Requires cpio and gzip. Takes about six CPU minutes.
 set -euo pipefail
-# The measured size on x86_64 plus 10 %. docs/development/packages.md lists what the agent consists of.
+# The budget on x86_64. docs/development/packages.md lists what the agent consists of.
 LIMIT_BYTES=4417000
 
 cd "$(dirname "$0")/../.."
