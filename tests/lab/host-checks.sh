@@ -57,6 +57,7 @@ test_too-new() {
 }
 
 test_swap() {
+  local operation
   # The lab's machines share the host's kernel, so they cannot have swap of their own. The kubelet reads this file.
   node exec n2 sh -c 'printf "Filename\tType\tSize\tUsed\tPriority\n/swap\tfile\t1024\t0\t-2\n" >/run/swaps; mount --bind /run/swaps /proc/swaps
     systemctl restart muster-agent'
@@ -71,7 +72,11 @@ test_swap() {
   check_output 'the check Swap fails: swap is on'
   check_reported 'KubeletDown broken n2' 'running with swap on is not supported'
   node exec n2 sh -c 'umount /proc/swaps; systemctl restart muster-agent kubelet'
-  check_quiet 120
+  check_eventually 120 "only the stopped restart remains" 'MaintenanceStopped broken lab' problems
+  operation=$({ muster status || true; } | sed -n 's/^ *muster operation retry //p')
+  muster operation retry "$operation"
+  check_succeeds "the retry that the status suggests completes it" muster operation wait "$operation" --timeout 3m
+  check_quiet
 }
 
 test_cpu-manager() {
