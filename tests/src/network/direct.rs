@@ -61,8 +61,9 @@ impl SmallImage {
         qemu.args([
             "-machine",
             "q35",
+            // The root file system may take half of the free memory, and holds an unoptimised agent.
             "-m",
-            "256",
+            "512",
             "-accel",
             "tcg",
             "-cpu",
