@@ -67,7 +67,7 @@ mount_cgroups() { # ROOT
 
 # Removes the cgroup of one machine, or of the lab. Fails while it has processes.
 remove_cgroup() { # [NAME]
-  local hierarchy directory=/sys/fs/cgroup/freezer/$LAB_CGROUP${1:+/$1}
+  local hierarchy directory=$CGROUP_ROOT/freezer/$LAB_CGROUP${1:+/$1}
   # A power cut can leave a container frozen. With cgroup v1, SIGKILL takes effect only after a thaw.
   [ ! -d "$directory" ] || find "$directory" -name freezer.state -exec tee {} + <<<THAWED >/dev/null 2>&1 || true
   for hierarchy in $(hierarchies); do
