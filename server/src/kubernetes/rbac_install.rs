@@ -42,6 +42,13 @@ fn wanted(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
         .map_err(|err| LinkError::failing(err.to_string()))
 }
 
+/// Returns the objects that Muster installs with the CA key: those of its own client and those of
+/// the bootstrap tokens.
+fn all_objects(cluster: &Cluster) -> Result<Vec<Value>, LinkError> {
+    let own = controller_rbac::objects(&cluster.spec.name, has_policies(cluster));
+    Ok([own.map_err(|err| LinkError::failing(err.to_string()))?, wanted(cluster)?].concat())
+}
+
 /// Checks whether the cluster's version supports the admission policies that restrict Muster's
 /// writes to Secrets.
 pub(super) fn has_policies(cluster: &Cluster) -> bool {
@@ -55,10 +62,9 @@ pub(super) async fn check(client: &Client) -> Result<(), LinkError> {
     find(client, "/api/v1/nodes/muster-access-check").await.map(drop)
 }
 
-/// Returns the first of Muster's own roles, bindings and admission policies that is missing or was
-/// changed.
+/// Returns the first of the objects that [`install_all`] applies that is missing or was changed.
 pub(super) async fn find_drift(client: &Client, cluster: &Cluster) -> Result<Option<String>, LinkError> {
-    for wanted in controller_rbac::objects(&cluster.spec.name, has_policies(cluster)).unwrap_or_default() {
+    for wanted in all_objects(cluster)? {
         if !find(client, &path(&wanted)).await?.is_some_and(|found| contains(&found, &wanted)) {
             return Ok(Some(format!("{} {}", text(&wanted["kind"]), text(&wanted["metadata"]["name"]))));
         }
@@ -83,10 +89,7 @@ pub(super) async fn install_all(server: &Server, cluster: &Cluster, link: &Conne
     let failing = |message: String| LinkError::failing(format!("installing RBAC: {message}"));
     let access = Access::new(server, cluster, Identity::Administrator("installing RBAC"))?;
     let client = access.client(link.destination.clone())?.client;
-    let mut objects = wanted(cluster)?;
-    objects.extend(
-        controller_rbac::objects(&cluster.spec.name, has_policies(cluster)).map_err(|err| failing(err.to_string()))?,
-    );
+    let objects = all_objects(cluster)?;
     let (no_approvals, closed) = (cluster.needs_muster_for_renewals(), cluster.spec.has_closed_cluster_info());
     let unwanted = ClusterSettings { no_approvals, closed, ..ClusterSettings::default() };
     settings::delete_bindings(&client, &unwanted, &mut Vec::new()).await?;

@@ -45,12 +45,21 @@ async fn musters_cluster_role_binding_is_restored_after_deletion() {
     world.stop().await;
 }
 
+async fn check_restored_after_deletion(collection: &str, name: &str) {
+    let (fake_api, world) = start().await;
+    fake_api.remove(collection, name).unwrap();
+    until("the binding", async || fake_api.get(collection, name).map(drop).ok_or_else(|| world.cluster().link)).await;
+    world.stop().await;
+}
+
 #[tokio::test]
 async fn musters_role_binding_in_kube_system_is_restored_after_deletion() {
-    let (fake_api, world) = start().await;
-    fake_api.remove(BINDINGS, GROUP).unwrap();
-    until("the binding", async || fake_api.get(BINDINGS, GROUP).map(drop).ok_or_else(|| world.cluster().link)).await;
-    world.stop().await;
+    check_restored_after_deletion(BINDINGS, GROUP).await;
+}
+
+#[tokio::test]
+async fn binding_that_only_joining_nodes_use_is_restored_after_deletion() {
+    check_restored_after_deletion(BINDINGS, "muster:worker:kubelet-config").await;
 }
 
 #[tokio::test]
