@@ -1,7 +1,11 @@
 //! The administrator credentials that the CLI uses on a server's own host. The user that they
 //! belong to is called the host user.
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{
+    collections::BTreeSet,
+    fs::{self, File, TryLockError},
+    path::Path,
+};
 
 use anyhow::Context as _;
 use muster_cli::context::{Context, FirstContext as Outcome, write_first_context};
@@ -77,6 +81,12 @@ impl<'a> FirstContext<'a> {
                  then restart this server",
                 config.display(),
             );
+        }
+        // Servers that share a host would otherwise pair the key of one with the certificate of another.
+        // The holder of the lock writes the same files. A file system without locks is no reason to fail.
+        let lock = File::open(directory).with_context(|| directory.display().to_string())?;
+        if matches!(lock.try_lock(), Err(TryLockError::WouldBlock)) {
+            return Ok(());
         }
         self.certify(&directory.join(certificate), &directory.join(key))
     }
@@ -208,6 +218,29 @@ mod tests {
         context.write(&config, "local").unwrap();
         context.add_user().await;
         assert!(read_key(&key).is_some() && commands());
+        test_server.stop().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn servers_that_share_a_host_write_a_matching_key_and_certificate() {
+        let test_server = TestServer::start(UrlSettings::default()).await;
+        let (server, temp_dir) = (&test_server.server, tempfile::tempdir().unwrap());
+        let (certificate, key) = (temp_dir.path().join("local.crt"), temp_dir.path().join("local.key"));
+        let write = || {
+            let context = FirstContext::of(server).unwrap();
+            context.write(&temp_dir.path().join("config.toml"), "local").unwrap();
+            context.written.into_inner().map(|(_, key)| key)
+        };
+        write();
+        for _ in 0..20 {
+            fs::remove_file(&key).unwrap();
+            let issued: BTreeSet<_> = std::thread::scope(|scope| {
+                [(); 3].map(|()| scope.spawn(write)).into_iter().filter_map(|it| it.join().unwrap()).collect()
+            });
+            let on_disk = read_key(&key).unwrap().fingerprint();
+            assert_eq!(issued, BTreeSet::from([on_disk]));
+            assert_eq!(Digest(*read(&certificate).unwrap().spki_fingerprint.as_bytes()), on_disk);
+        }
         test_server.stop().await;
     }
 
