@@ -143,6 +143,11 @@ pub(crate) async fn run(
     let nodes = targets.iter().map(|node| node.id.clone()).collect();
     let request = UpgradeAgentsRequest { request_id: request_id(), nodes, version: version.clone() };
     let started = session.call(async |client| client.nodes().upgrade_agents(request.clone()).await).await?;
+    if started.items.len() > 1 && !args.no_wait {
+        // The command ends at the first operation that stops, while the others continue.
+        let ids: Vec<&str> = started.items.iter().map(|it| it.id.as_str()).collect();
+        console.info(&plain(&format!("each cluster is upgraded independently: {}", ids.join(", "))));
+    }
     for (at, it) in started.items.iter().enumerate() {
         console.info(&plain(&format!("cluster {} ({} of {}): {}", it.cluster, at + 1, started.items.len(), it.id)));
         operation::finish(std::slice::from_ref(it), args.no_wait, session, console).await?;
