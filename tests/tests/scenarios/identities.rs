@@ -192,7 +192,9 @@ async fn each_rpc_is_available_only_to_its_intended_callers_on_its_intended_port
                     Listener::Users => *who == "a user",
                 };
                 let home = match path.split('/').nth(1) {
-                    Some("muster.enrolment.v1.EnrolmentService") => Some(Listener::Enrolment),
+                    Some("muster.enrolment.v1.EnrolmentService" | "muster.enrolment.v1.SignInService") => {
+                        Some(Listener::Enrolment)
+                    }
                     Some("muster.join.v1.JoinService") => Some(Listener::Nodes),
                     Some(service) if service.starts_with("muster.admin.v1.") => Some(Listener::Users),
                     // Only servers may call the peer service, and none of these callers is a
@@ -212,7 +214,7 @@ async fn each_rpc_is_available_only_to_its_intended_callers_on_its_intended_port
     }
     // The enrolment listener requests no client certificate, so it serves all 5 callers as
     // anonymous.
-    let enrolments = rpcs.iter().filter(|path| path.contains("Enrolment")).count();
+    let enrolments = rpcs.iter().filter(|path| path.starts_with("/muster.enrolment.v1.")).count();
     let peers = rpcs.iter().filter(|path| path.contains("PeerService")).count();
     assert_eq!(served, rpcs.len() - peers - enrolments + callers.len() * enrolments);
     Ok(())

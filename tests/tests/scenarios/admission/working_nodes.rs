@@ -150,9 +150,12 @@ fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
 fn applying_a_cluster_file_asks_for_confirmation_before_deleting_a_pool_that_has_tokens() -> Result<()> {
     let fixture = Fixture::new()?;
     let _worker = fixture.worker("w1")?;
-    let today = fixture.file("today.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;
-    let printed = fixture.run(&format!("cluster apply -f {today}"))?;
-    ensure!(printed.contains("listed in pool gpu, and stay in pool worker until they rejoin): w1"), "{printed}");
+    let moved = fixture.file("moved.yaml", &prod().pool("gpu", "worker", "token", &["w1"]).text())?;
+    let printed = fixture.refused(&format!("cluster apply -f {moved}"), "evicts Pods. Apply the file?")?;
+    ensure!(printed.contains("moves them from pool worker to pool gpu): w1"), "{printed}");
+    let today = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp-1"]);
+    let today = today.pool("worker", "worker", "token", &["w1"]).pool("gpu", "worker", "token", &[]);
+    fixture.run(&format!("cluster apply -f {}", fixture.file("today.yaml", &today.text())?))?;
     fixture.token("--pool gpu")?;
     let apply = format!("cluster apply -f {}", fixture.file("yesterday.yaml", &prod().text())?);
     fixture.refused(&apply, "of pool gpu. Apply it?")?;
