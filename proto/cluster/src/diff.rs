@@ -31,9 +31,33 @@ impl ClusterSpec {
     #[must_use]
     pub fn changed_fields(&self, new: &Self) -> Vec<FieldChange> {
         let mut lines = Vec::new();
-        compare("spec", Some(&self.to_json()), Some(&new.to_json()), &mut lines);
+        compare("spec", Some(&self.to_compact_json()), Some(&new.to_compact_json()), &mut lines);
         lines
     }
+
+    /// Converts the spec to JSON in which each listed node is a string of JSON. As objects, 5,000 nodes
+    /// would take 9 MiB.
+    fn to_compact_json(&self) -> Value {
+        let mut spec = self.clone();
+        let lists: Vec<_> = spec.pools.iter_mut().map(|pool| std::mem::take(&mut pool.nodes)).collect();
+        let mut json = spec.to_json();
+        let pools = json.get_mut("pools").and_then(Value::as_array_mut).into_iter().flatten();
+        for (pool, nodes) in pools.zip(lists).filter(|(_, nodes)| !nodes.is_empty()) {
+            pool["nodes"] = nodes.iter().map(|node| serde_json::to_string(node).ok()).collect();
+        }
+        json
+    }
+}
+
+/// Parses a node of [`ClusterSpec::to_compact_json`].
+fn expand(node: &Value) -> Option<Value> {
+    serde_json::from_str(node.as_str()?).ok()
+}
+
+/// Returns the nodes of a list in [`ClusterSpec::to_compact_json`], keyed as by [`parts`].
+fn node_parts(list: Option<&Value>) -> Option<BTreeMap<String, &Value>> {
+    let nodes = list.and_then(Value::as_array).into_iter().flatten();
+    nodes.map(|node| Some((format!("[{}]", item_key(&expand(node)?)?), node))).collect()
 }
 
 /// Recursively compares the values at `path` and appends a line for each leaf that differs.
@@ -42,6 +66,9 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
         return;
     }
     let before = lines.len();
+    let is_node_list =
+        path.strip_prefix("spec.pools[").and_then(|it| it.split_once(']')).is_some_and(|it| it.1 == ".nodes");
+    let parts = if is_node_list { node_parts } else { parts };
     let (Some(old_parts), Some(new_parts)) = (parts(old), parts(new)) else {
         return lines.push((path.to_owned(), Some((text(old), text(new)))));
     };
@@ -53,15 +80,15 @@ fn compare(path: &str, old: Option<&Value>, new: Option<&Value>, lines: &mut Vec
             && matches!(part.as_str(), ".name" | ".path")
             && value.is_some_and(|value| path.ends_with(&format!("[{value}]")))
     };
-    let is_node_list =
-        path.strip_prefix("spec.pools[").and_then(|it| it.split_once(']')).is_some_and(|it| it.1 == ".nodes");
     let mut omitted = 0;
     for part in names.iter().copied().filter(|part| !is_redundant(part)) {
         let (old, new) = (old_parts.get(part).copied(), new_parts.get(part).copied());
-        if is_node_list && lines.len() >= LINES_MAX {
-            omitted += usize::from(old != new);
-        } else {
+        if !is_node_list {
             compare(&format!("{path}{part}"), old, new, lines);
+        } else if lines.len() < LINES_MAX {
+            compare(&format!("{path}{part}"), old.and_then(expand).as_ref(), new.and_then(expand).as_ref(), lines);
+        } else {
+            omitted += usize::from(old != new);
         }
     }
     if omitted > 0 {
@@ -139,6 +166,18 @@ mod tests {
                 "spec.pools[worker].nodes[w1].match.uuid: (none) → 4c4c",
                 "spec.pools[worker].nodes[w2].name: (none) → w2",
             ]
+        );
+    }
+
+    #[test]
+    fn diff_shows_changed_and_reordered_nodes() {
+        let spec = |nodes: Value| json!({ "pools": [{ "name": "a", "role": "worker", "nodes": nodes }] });
+        let (w1, w2) = (json!({ "name": "w1", "labels": { "rack": "7" } }), json!({ "name": "w2" }));
+        let old = spec(json!([w1, w2]));
+        assert_eq!(changes(&old, &spec(json!([w2, w1]))), ["spec.pools[a].nodes: order changed"]);
+        assert_eq!(
+            changes(&old, &spec(json!([{ "name": "w1", "labels": { "rack": "8" } }]))),
+            ["spec.pools[a].nodes[w1].labels.rack: 7 → 8", "spec.pools[a].nodes[w2].name: w2 → (none)"]
         );
     }
 
