@@ -12,7 +12,7 @@ use std::io::{self, Read as _, Write as _};
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
 use muster_cluster::{addon::ObjectId, names::check_label};
 use muster_secrets::seal::SECRET_BYTES_MAX;
-use serde_json::{Value, json};
+use serde_json::Value;
 use zeroize::Zeroizing;
 
 use self::object::{Hook, Object};
@@ -138,7 +138,9 @@ impl Reader<'_> {
             return Ok(());
         }
         let text = &mut self.parsed.objects.0;
-        let line = Zeroizing::new(json!([object.file, self.namespace, object.value]).to_string());
+        // `json!` would copy the object, which doubles the peak memory.
+        let line = serde_json::to_string(&(&object.file, self.namespace, &object.value));
+        let line = Zeroizing::new(line.map_err(|error| error.to_string())?);
         check_size(text.len() + line.len() + 1, JSON_BYTES_MAX, " as JSON")?;
         text.extend([line.as_str(), "\n"]);
         Ok(())

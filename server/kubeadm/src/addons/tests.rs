@@ -2,6 +2,7 @@ use std::fmt::Write as _;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::ClusterSpec;
+use serde_json::json;
 
 use super::{
     object::{Action, Stage, is_deletable, take_over_fields},
