@@ -56,6 +56,18 @@ fn etcd_snapshot_runs_alongside_other_jobs_and_is_cancelled_when_no_longer_reque
 }
 
 #[test]
+fn agent_upgrade_is_cancelled_when_it_is_withdrawn() {
+    let upgrade = || mk_instruction(1, vec![mk_step("job-1", JobKind::UpgradeAgent)]);
+    let mut driver = Driver::instructed(Journal { joined: true, ..Journal::default() }, upgrade());
+    driver.opened();
+    assert_eq!(driver.ran(), [("job-1".to_owned(), Mode::Fresh)]);
+    assert_eq!(driver.on(Input::Instruction(upgrade())), []);
+    assert!(driver.on(Input::Instruction(mk_orders(&["job-2"]))).contains(&Action::Cancel(key(1, "job-1"))));
+    driver.on(Input::Ended(key(1, "job-1"), JobResult::Stopped, 1));
+    assert_eq!(driver.actions.last(), Some(&Action::Open(key(1, "job-2"))));
+}
+
+#[test]
 fn install_runs_on_a_machine_that_has_not_joined_and_is_cancelled_when_it_is_withdrawn() {
     for kind in [JobKind::InstallOs, JobKind::InstallSoftware] {
         let mut driver = Driver::instructed(Journal::default(), mk_instruction(0, vec![mk_step("job-1", kind)]));
