@@ -199,17 +199,27 @@ impl Link<'_> {
         self.destination = Some(connected.destination.clone());
         if cluster.credentials.is_some() {
             rbac_install::install(&connected.api.client, cluster).await?;
-        } else if self.needs_rights || !cluster.rbac_installed {
+        } else if !cluster.rbac_installed || (self.needs_rights && needs_repair(&connected.api.client, cluster).await?)
+        {
             rbac_install::install_all(&self.shared.server, cluster, &connected).await?;
             self.repaired = cluster.rbac_installed.then(Instant::now);
-            self.needs_rights = false;
         }
+        self.needs_rights = false;
         // An API server without etcd still resumes a watch, which must not count as connected.
         rbac_install::check(&connected.api.client).await?;
         Box::pin(ca_rotation::kubernetes::on_connect(&self.shared.server, cluster))
             .await
             .map_err(LinkError::failing)?;
         Ok(connected)
+    }
+}
+
+/// Checks whether Muster's RBAC is missing or was changed. A denied request alone does not show that: an API
+/// server denies every request until it has loaded its roles.
+async fn needs_repair(client: &Client, cluster: &Cluster) -> Result<bool, LinkError> {
+    match rbac_install::find_drift(client, cluster).await {
+        Err(error) if error.is_forbidden() => Ok(true),
+        drift => Ok(drift?.is_some()),
     }
 }
 

@@ -2,13 +2,14 @@
 
 use muster_kubeadm::{controller_rbac::GROUP, rbac::KUBEADM_APPROVAL_BINDINGS};
 use muster_state::{
+    Reason,
     command::UpdateCluster,
     record::{BootstrapTokenState, LinkCondition},
 };
 use serde_json::json;
 
 use super::{
-    fake_api_server::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer},
+    fake_api_server::{BINDINGS, CLUSTER_BINDINGS, FakeApiServer, Fault},
     fixture::{World, mk_pki, until},
     start,
 };
@@ -60,6 +61,18 @@ async fn musters_role_binding_in_kube_system_is_restored_after_deletion() {
 #[tokio::test]
 async fn binding_that_only_joining_nodes_use_is_restored_after_deletion() {
     check_restored_after_deletion(BINDINGS, "muster:worker:kubelet-config").await;
+}
+
+#[tokio::test]
+#[ignore = "e2e: slow"]
+async fn intact_rbac_is_not_installed_again_after_an_api_server_has_denied_requests() {
+    let (fake_api, world) = start().await;
+    fake_api.fault(Fault::Status(403));
+    world.until_condition(LinkCondition::Forbidden).await;
+    fake_api.fault(Fault::None);
+    world.until_condition(LinkCondition::Connected).await;
+    assert_eq!(world.state(|state| state.events.iter().filter(|it| it.reason == Reason::RbacInstalled).count()), 1);
+    world.stop().await;
 }
 
 #[tokio::test]
