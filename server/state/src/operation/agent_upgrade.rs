@@ -127,6 +127,15 @@ impl Operation {
 }
 
 impl State {
+    /// Returns why `operation` waits for the canary of an earlier upgrade to the same version, if it does.
+    /// Otherwise a repeated request would try a failed release on further nodes.
+    pub(super) fn earlier_canary_wait(&self, operation: &Operation) -> Option<Message> {
+        let version = &operation.agent_upgrade.as_ref()?.version;
+        let earlier = self.open_operations(&operation.cluster).filter(|it| it.number < operation.number);
+        let same = earlier.filter(|it| it.agent_upgrade.as_ref().is_some_and(|it| it.version == *version));
+        same.flat_map(Operation::canaries).find(|it| it.outcome.is_none()).map(|it| msg::agent_canary_pending(&it.name))
+    }
+
     fn pending_agent_upgrade<'a>(&'a self, node: &'a Node) -> Option<(&'a Operation, &'a AgentUpgrade)> {
         self.pending_operations(node).find_map(|it| Some((it, it.agent_upgrade.as_deref()?)))
     }

@@ -48,7 +48,7 @@ impl Work for JobWork {
 
     fn status(&self, state: &State, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
         let (kind, target) = self.0.job.zip(operation.targets.get(&node.id))?;
-        if let Some(wait) = operation.canary_wait(node) {
+        if let Some(wait) = operation.canary_wait(node).or_else(|| state.earlier_canary_wait(operation)) {
             return Some((wait, false));
         }
         let why = match self.job(node, target) {
@@ -138,9 +138,11 @@ impl Operation {
 }
 
 impl State {
-    /// Checks whether `operation` runs one job on each target, and no failure has stopped it.
+    /// Checks whether `operation` runs one job on each target, no failure has stopped it, and it waits
+    /// for no earlier operation.
     pub(crate) fn starts_jobs(&self, operation: &Operation) -> bool {
         operation.kind.work().pass().is_some_and(|pass| JobWork(pass).failed_nodes(self, operation).is_empty())
+            && self.earlier_canary_wait(operation).is_none()
     }
 
     /// Gives a node the job of this kind that one of its operations needs.

@@ -52,6 +52,22 @@ fn worker_is_the_canary_and_control_planes_follow_one_at_a_time() {
 }
 
 #[test]
+fn later_request_waits_for_a_failed_canary_of_the_same_release() {
+    let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
+    fleet.world.done(UpgradeAgents { nodes: [id(4)].into(), version: "0.2.0".into() });
+    let canary = fleet.planned_jobs(JobKind::UpgradeAgent).remove(0);
+    let retry_first = retry(&fleet.world, Kind::AgentUpgrade);
+    fleet.end(&canary, failed("no connection"));
+    fleet.world.done(upgrade_agents("0.2.0"));
+    assert_eq!(fleet.planned_jobs(JobKind::UpgradeAgent), []);
+    fleet.world.done(retry_first);
+    let canary = fleet.planned_jobs(JobKind::UpgradeAgent).remove(0);
+    assert_eq!(canary.node, id(4));
+    fleet.execute(&canary);
+    assert_eq!(fleet.planned_jobs(JobKind::UpgradeAgent).remove(0).node, id(5));
+}
+
+#[test]
 fn request_needs_willing_agents_and_one_newer_uploaded_release() {
     assert!(Fleet::with_agents(SelfUpdate::Packaged).agent_refusal("0.2.0").contains("does not update itself"));
     let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
