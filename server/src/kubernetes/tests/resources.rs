@@ -10,6 +10,9 @@ use super::fake_api_server::{CLUSTER_BINDINGS, FakeApiServer, NODES, json_respon
 /// evicted.
 pub(super) const PODS: &str = "/api/v1/pods";
 
+/// The name prefixes of the roles and bindings for joining nodes, which the link may read.
+const JOIN_OBJECTS: [&str; 3] = ["muster:worker:", "muster:control-plane:", "kubeadm:kubeadm-certs"];
+
 /// Returns the current time in RFC 3339 format.
 pub(super) fn now() -> String {
     jiff::Timestamp::from_millisecond(crate::clock::now_ms().try_into().unwrap()).unwrap().to_string()
@@ -62,6 +65,9 @@ pub(super) fn answer(
         _ if path.starts_with("/apis/apps/") && method == Method::GET => found(fake_api.get(collection, name)),
         _ if collection.ends_with("/pods") && method == Method::DELETE => found(fake_api.remove(PODS, name)),
         "muster:controller" | "muster-controller" if method == Method::GET => admin(fake_api, method, path, body),
+        _ if method == Method::GET && JOIN_OBJECTS.iter().any(|prefix| name.starts_with(prefix)) => {
+            admin(fake_api, method, path, body)
+        }
         _ if collection == CLUSTER_BINDINGS && KUBEADM_APPROVAL_BINDINGS.contains(&name) => {
             admin(fake_api, method, path, body)
         }
