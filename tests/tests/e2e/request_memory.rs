@@ -50,18 +50,18 @@ impl Bench {
         for server in &self.fleet.servers {
             // Resets VmHWM (proc_pid_clear_refs(5)).
             fs::write(format!("/proc/{}/clear_refs", server.process_id().context("it has exited")?), "5")?;
-            before.push(memory(server)?);
+            before.push(memory(server)?[1]);
         }
         let began = Instant::now();
         let answer = request().with_context(|| name.to_owned())?;
         self.fleet.settle()?;
         let mut added = Vec::new();
-        for (server, [_, anonymous, earlier_files]) in self.fleet.servers.iter().zip(&before) {
-            // Pages of the binary are read on first use, and can be evicted after they were counted in the peak.
+        for (server, before) in self.fleet.servers.iter().zip(&before) {
+            // Pages of the binary are read on first use, and can be evicted.
             let [peak, _, files] = memory(server)?;
-            added.push(peak.saturating_sub(files.max(*earlier_files) + anonymous).div_ceil(1024));
+            added.push(peak.saturating_sub(files + before).div_ceil(1024));
         }
-        println!("{name:52} added {added:3?} MiB to {:3} MiB in {:.1?}", before[0][1] / 1024, began.elapsed());
+        println!("{name:52} added {added:3?} MiB to {:3} MiB in {:.1?}", before[0] / 1024, began.elapsed());
         if added.iter().any(|mib| *mib > LIMIT_MIB) {
             self.exceeded.borrow_mut().push(format!("{name}: {added:?} MiB"));
         }
