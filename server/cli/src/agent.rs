@@ -146,7 +146,7 @@ pub(crate) async fn run(
     if started.items.len() > 1 && !args.no_wait {
         // The command ends at the first operation that stops, while the others continue.
         let ids: Vec<&str> = started.items.iter().map(|it| it.id.as_str()).collect();
-        console.info(&plain(&format!("each cluster is upgraded independently: {}", ids.join(", "))));
+        console.info(&plain(&format!("waiting for operations {}", ids.join(", "))));
     }
     for (at, it) in started.items.iter().enumerate() {
         console.info(&plain(&format!("cluster {} ({} of {}): {}", it.cluster, at + 1, started.items.len(), it.id)));
