@@ -12,8 +12,9 @@
 #   rollout    The agents are upgraded during a configuration change.
 #   power-cut  The canary loses power during its trial, and right after the rename, with and without a sync.
 #   restore    The cluster is restored during the canary's trial, and the second cluster is upgraded meanwhile.
+#   salvage    A restore that begins during the control plane's trial waits for it, and saves that member's data.
 set -euo pipefail
-SECTIONS=(upgrade revert bad-check paused rotation rollout power-cut restore)
+SECTIONS=(upgrade revert bad-check paused rotation rollout power-cut restore salvage)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -249,6 +250,22 @@ test_restore() {
   check "the control plane has its old agent" "$(versions n1)" "$old"
   check_succeeds "the command can be repeated" upgrade_agents
   check_upgraded n1 n2
+  check_succeeds "the cluster is healthy" wait_until_healthy 180
+}
+
+test_salvage() {
+  local number taken=$EPOCHREALTIME
+  number=$(take_snapshot)
+  kubectl create configmap newer-than-snapshot
+  next_release
+  # A trial that is slow, and fails.
+  printf '#!/bin/sh\nsleep 20\n' | publish
+  start_upgrade n1
+  require 60 "the control plane's agent is on trial" node exec n1 pgrep -f "^/bin/sh $TRIAL"
+  check_succeeds "the cluster is restored" muster cluster restore lab --snapshot "$number" --yes --timeout 6m
+  check_output 'n1 has newer data'
+  forget_writes_since "$taken"
+  check "the later write is gone" "$(count newer-than-snapshot kubectl get configmaps)" 0
   check_succeeds "the cluster is healthy" wait_until_healthy 180
 }
 

@@ -1,12 +1,15 @@
 //! The RPC that plans and starts a restore. It runs inside the response stream, because verifying
 //! a large snapshot can exceed the RPC timeout.
 
+use std::time::Duration;
+
 use muster_proto::admin::v1::{RestoreClusterRequest, RestorePlan, restore_cluster_request::Machine};
 use muster_state::{
-    Request as StateRequest, State,
+    ClusterId, Request as StateRequest, State,
     command::{RestoreCluster, RestoreMachine},
-    record::{Cluster, EtcdView},
+    record::{Cluster, EtcdView, Node},
 };
+use tokio::time::{Instant, timeout_at};
 use tonic::Request;
 
 use crate::api::admin::{
@@ -23,6 +26,9 @@ use crate::{
     store::ProposeError,
 };
 
+/// How long a plan waits for agents that upgrade themselves. An agent reverts after a trial of at most two minutes.
+const AGENT_UPGRADE_TIMEOUT: Duration = Duration::from_secs(150);
+
 pub(crate) fn restore(
     server: &Server,
     request: Request<RestoreClusterRequest>,
@@ -38,9 +44,12 @@ async fn run(
     request: StateRequest,
     body: RestoreClusterRequest,
 ) -> Result<RestorePlan, OperationError> {
+    let id = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|it| it.id.clone()))?;
+    let deadline = Instant::now() + AGENT_UPGRADE_TIMEOUT;
+    await_agent_upgrades(server, &id, &body, deadline).await;
     let command = server.store.read(|state| parse(state, &body))?;
-    let id = command.cluster.clone();
     let snapshot = Box::pin(etcd_backup::check_restorable(server, &id, command.snapshot)).await?;
+    await_agent_upgrades(server, &id, &body, deadline).await;
     let command = RestoreCluster { snapshot: snapshot.number, ..command };
     let plan = server.store.read(|state| {
         let unreachable = state.unreachable_control_planes(state.cluster(&id)?);
@@ -58,6 +67,17 @@ async fn run(
     }
     server.store.propose_for(request.clone(), command).await?;
     Ok(RestorePlan { operations: crate::operations::api::requested(server, &request), ..plan })
+}
+
+/// Waits until no control plane's agent is replacing itself, because the plan would take its machine for a lost one.
+async fn await_agent_upgrades(server: &Server, id: &ClusterId, body: &RestoreClusterRequest, deadline: Instant) {
+    let is_settled = |state: &State| {
+        let is_off = |node: &Node| state.is_node_fenced(node) || body.powered_off.contains(&node.label());
+        let mut nodes = state.clusters.get(id).into_iter().flat_map(|cluster| state.old_control_planes(cluster));
+        nodes.all(|node| is_off(node) || !node.is_upgrading_agent()).then_some(())
+    };
+    // After the deadline, the plan reports an agent that is still away as unreachable.
+    drop(timeout_at(deadline, server.store.until_in_cluster(id, is_settled)).await);
 }
 
 fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, OperationError> {

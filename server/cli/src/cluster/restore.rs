@@ -2,6 +2,7 @@
 //! lose, and follows it. The restore runs on the servers, so it continues if this command is
 //! interrupted.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
@@ -88,8 +89,10 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
         Stage::Rejoin => has_quorum && args.snapshot.is_none(),
         _ => args.snapshot.is_none(),
     });
-    let saved = if is_moot { Vec::new() } else { Box::pin(salvage(args, &name, session, console)).await? };
-    let plan = plan(&request, session, |failure| failure.code == Some(tonic::Code::FailedPrecondition)).await?;
+    let (plan, saved) = match is_moot {
+        true => (plan(&request, session, is_failed_precondition).await?, Vec::new()),
+        false => Box::pin(salvage_and_plan(args, &name, &request, session, console)).await?,
+    };
     let summary = summary(&name, &plan, &saved);
     if args.dry_run {
         return console.print_result("RestorePlan", &plan, &format!("cluster/{name}"), &summary);
@@ -158,32 +161,52 @@ async fn machines(
     Ok(machines)
 }
 
-/// Takes a snapshot of each surviving etcd member, and returns those that were taken.
-async fn salvage(
+/// Takes a snapshot of each surviving etcd member, and returns the plan with those that were taken. A control plane
+/// that connects meanwhile may have the newest data, so the restore is planned again after its snapshot.
+async fn salvage_and_plan(
     args: &RestoreClusterArgs,
     cluster: &str,
+    request: &RestoreClusterRequest,
     session: &Session,
     console: &mut Console,
-) -> Result<Vec<EtcdSnapshot>, Failure> {
-    let nodes = session.nodes_in(cluster).await?;
-    let survives = |node: &&Node| {
+) -> Result<(RestorePlan, Vec<EtcdSnapshot>), Failure> {
+    let survives = |node: &Node| {
         let is_member = node.role == Role::ControlPlane.word() && !node.conditions.is_empty();
         is_member && node.connected && !node.fenced && !args.powered_off.contains(&node.name)
     };
-    let mut saved = Vec::new();
-    for node in nodes.iter().filter(survives) {
-        let request =
-            TakeEtcdSnapshotRequest { cluster: cluster.to_owned(), node: node.id.clone(), without_quorum: true };
-        match Box::pin(etcd_backup::take(request, session, console)).await {
-            Ok(snapshot) => saved.push(snapshot),
-            Err(failure) if failure.exit == Exit::Unreachable => return Err(failure),
-            Err(failure) => console.warn(&plain(&format!(
+    let (mut asked, mut saved, mut planned) = (BTreeSet::new(), Vec::new(), None::<Result<RestorePlan, Failure>>);
+    loop {
+        let mut survivors = session.nodes_in(cluster).await?;
+        survivors.retain(|node| survives(node) && asked.insert(node.id.clone()));
+        if let Some(plan) = planned.filter(|_| survivors.is_empty()) {
+            return Ok((plan?, saved));
+        }
+        for node in &survivors {
+            saved.extend(salvage(cluster, node, session, console).await?);
+        }
+        planned = Some(plan(request, session, is_failed_precondition).await);
+    }
+}
+
+/// Takes a snapshot of one member, even without quorum. Warns if that fails.
+async fn salvage(
+    cluster: &str,
+    node: &Node,
+    session: &Session,
+    console: &mut Console,
+) -> Result<Option<EtcdSnapshot>, Failure> {
+    let request = TakeEtcdSnapshotRequest { cluster: cluster.to_owned(), node: node.id.clone(), without_quorum: true };
+    match Box::pin(etcd_backup::take(request, session, console)).await {
+        Ok(snapshot) => Ok(Some(snapshot)),
+        Err(failure) if failure.exit == Exit::Unreachable => Err(failure),
+        Err(failure) => {
+            console.warn(&plain(&format!(
                 "warning: the data of {} cannot be saved, and may be newer than any snapshot: {}",
                 node.name, failure.message
-            ))),
+            )));
+            Ok(None)
         }
     }
-    Ok(saved)
 }
 
 /// Plans the restore. If machines are fenced or said to be powered off, allows the servers time to
@@ -204,6 +227,10 @@ async fn plan(
             result => return result,
         }
     }
+}
+
+fn is_failed_precondition(failure: &Failure) -> bool {
+    failure.code == Some(tonic::Code::FailedPrecondition)
 }
 
 fn is_quorum_refusal(failure: &Failure) -> bool {

@@ -108,6 +108,13 @@ impl UpgradeAgents {
     }
 }
 
+impl Node {
+    /// Checks whether the agent is replacing itself. It disconnects before and after the new agent's trial.
+    pub fn is_upgrading_agent(&self) -> bool {
+        self.open_jobs().any(|job| job.kind == JobKind::UpgradeAgent)
+    }
+}
+
 impl Operation {
     fn canaries(&self) -> impl Iterator<Item = &record::Target> {
         self.agent_upgrade.iter().flat_map(|it| &it.canaries).filter_map(|id| self.targets.get(id))

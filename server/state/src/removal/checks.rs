@@ -27,6 +27,8 @@ pub(super) fn has_etcd_key(cluster: &Cluster) -> bool {
 pub(super) fn check_agent(node: &Node) -> Result<(), Message> {
     if node.locked.is_some() {
         return Err(msg::removal_of_locked_node(&node.label()));
+    } else if node.attached.is_none() && node.is_upgrading_agent() {
+        return Err(msg::removal_during_agent_upgrade(&node.label()));
     } else if node.attached.is_none() {
         return Err(msg::removal_of_unreachable_node(&node.label()));
     }

@@ -24,6 +24,9 @@ messages! {
     removal_of_locked_node(node) =
         "it is locked, so its agent runs no jobs: run `muster node unlock {node}`; if you do not trust the machine, \
          power it off and run `muster node remove {node} --powered-off`";
+    removal_during_agent_upgrade(node) =
+        "its agent has disconnected to upgrade itself: try again in two minutes. If it stays away, make sure that the \
+         machine is off and run `muster node remove {node} --powered-off`";
     removal_of_unreachable_node(node) =
         "its agent is not connected, so the machine cannot be reset: start the agent, or make sure that the machine \
          is off and run `muster node remove {node} --powered-off`";
