@@ -234,10 +234,7 @@ run_rbac-deleted() {
   before=$(muster_rbac) installs=$(count RbacInstalled muster events || true)
   check "rbac-deleted: the leader's binding exists" "$(grep -c '^ClusterRoleBinding/muster:controller ' <<<"$before")" 1
   rbac_objects >"$WORK/rbac.json"
-  # If a repair overtook the deletions, the next one would follow only after 5 minutes.
-  node exec s1 systemctl kill --signal STOP muster
   kubectl delete --wait=false -f - <"$WORK/rbac.json"
-  node exec s1 systemctl kill --signal CONT muster
   start=$SECONDS
   check_eventually "$DETECTION_TIMEOUT" "rbac-deleted: Muster restores every object" "$before" muster_rbac
   PROBLEM="none expected; restored after $((SECONDS - start)) s"

@@ -42,8 +42,26 @@ const DRIFT_INTERVAL: Duration = Duration::from_secs(30);
 /// The minimum duration of an API outage that causes the Nodes to be listed again, because etcd may
 /// have been restored in the meantime.
 const RELIST_AFTER: Duration = Duration::from_secs(10);
-/// The minimum interval between repairs of Muster's own RBAC in the cluster.
+/// The average interval between repairs of Muster's own RBAC, if something keeps changing it.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
+/// The number of repairs that may follow each other without a delay, because one can overtake a series of deletions.
+const REPAIR_BURST: u32 = 3;
+
+/// Limits the rate of RBAC repairs, each of which issues an administrator's certificate.
+#[derive(Clone, Copy)]
+struct RepairBudget {
+    refilled_at: Instant,
+}
+
+impl RepairBudget {
+    fn allows(self, now: Instant) -> bool {
+        self.refilled_at <= now + REPAIR_INTERVAL * (REPAIR_BURST - 1)
+    }
+
+    fn spend(&mut self, now: Instant) {
+        self.refilled_at = self.refilled_at.max(now) + REPAIR_INTERVAL;
+    }
+}
 
 /// The state that the leader keeps across reconnects to one cluster's API.
 struct Link<'a> {
@@ -55,7 +73,7 @@ struct Link<'a> {
     destination: Option<Destination>,
     disconnected: Instant,
     needs_rights: bool,
-    repaired: Option<Instant>,
+    repairs: RepairBudget,
     highest_revision: HighestRevision,
 }
 
@@ -69,7 +87,7 @@ pub(super) async fn maintain(shared: &Shared) {
         destination: None,
         disconnected,
         needs_rights: false,
-        repaired: None,
+        repairs: RepairBudget { refilled_at: Instant::now() },
         highest_revision: HighestRevision::default(),
     };
     let mut backoff = Backoff::new();
@@ -85,7 +103,7 @@ pub(super) async fn maintain(shared: &Shared) {
                 tracing::info!(cluster = %shared.id, err = %why, "the link to a cluster could not commit to the Raft log; retrying")
             }
             _ => {
-                link.needs_rights |= error.is_forbidden() && may_repair(link.repaired);
+                link.needs_rights |= error.is_forbidden() && link.repairs.allows(Instant::now());
                 let (condition, message) = error.to_link();
                 if record(shared, condition, message.clone()).await {
                     tracing::warn!(cluster = %shared.id, err = %message, "the link to a cluster's API is down: {condition:?}");
@@ -126,10 +144,6 @@ async fn changed<T: PartialEq>(shared: &Shared, known: Option<T>, value: fn(&Sta
     }
 }
 
-fn may_repair(repaired: Option<Instant>) -> bool {
-    repaired.is_none_or(|at| at.elapsed() >= REPAIR_INTERVAL)
-}
-
 impl Link<'_> {
     async fn session(&mut self) -> Result<Infallible, LinkError> {
         let shared = self.shared;
@@ -165,7 +179,7 @@ impl Link<'_> {
                 Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),
                 Box::pin(ca_rotation::kubernetes::restart_restored_pods(server, id)),
                 Box::pin(heartbeat(shared, &access, &client)),
-                Box::pin(only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repaired)))),
+                Box::pin(only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repairs)))),
                 Box::pin(async {
                     nodes_listed.cancelled().await;
                     if approves {
@@ -202,7 +216,9 @@ impl Link<'_> {
         } else if !cluster.rbac_installed || (self.needs_rights && needs_repair(&connected.api.client, cluster).await?)
         {
             rbac_install::install_all(&self.shared.server, cluster, &connected).await?;
-            self.repaired = cluster.rbac_installed.then(Instant::now);
+            if cluster.rbac_installed {
+                self.repairs.spend(Instant::now());
+            }
         }
         self.needs_rights = false;
         // An API server without etcd still resumes a watch, which must not count as connected.
@@ -257,16 +273,33 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<
 }
 
 /// Polls Muster's RBAC objects and admission policy in the cluster. If one is missing or modified,
-/// returns an error so that the caller reconnects and repairs it. Repairs are at least
-/// `REPAIR_INTERVAL` apart.
-async fn watch_rights(client: &Client, cluster: &Cluster, repaired: Option<Instant>) -> Result<Infallible, LinkError> {
+/// returns an error so that the caller reconnects and repairs it.
+async fn watch_rights(client: &Client, cluster: &Cluster, repairs: RepairBudget) -> Result<Infallible, LinkError> {
     sleep(HEARTBEAT).await;
     loop {
-        if may_repair(repaired)
+        if repairs.allows(Instant::now())
             && let Some(object) = rbac_install::find_drift(client, cluster).await?
         {
             return Err(LinkError::down(LinkCondition::Forbidden, format!("{object} is missing or was changed")));
         }
         sleep(DRIFT_INTERVAL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn three_repairs_follow_each_other_and_later_ones_wait() {
+        let start = Instant::now();
+        let mut budget = RepairBudget { refilled_at: start };
+        let mut repaired_after = |seconds: &u64| {
+            let now = start + Duration::from_secs(*seconds);
+            budget.allows(now).then(|| budget.spend(now)).is_some()
+        };
+        let seconds: Vec<u64> = (0..700).step_by(10).filter(&mut repaired_after).collect();
+        assert_eq!(seconds, [0, 10, 20, 300, 600]);
+        assert_eq!((9_000..9_100).filter(repaired_after).count(), 3);
     }
 }
