@@ -1,7 +1,10 @@
 //! Tests of the upgrade of agents.
 
 use muster_cluster::{agent_release::SelfUpdate, artifact::ArtifactKind};
-use muster_state::{command::UpgradeAgents, operation::Kind};
+use muster_state::{
+    command::{StartRemoval, UpgradeAgents},
+    operation::Kind,
+};
 
 use super::*;
 use crate::artifacts::{add, artifact, delete};
@@ -87,4 +90,16 @@ fn release_is_kept_only_while_it_is_the_last_or_an_upgrade_needs_it() {
     fleet.world.done(cancel(&fleet.world, Kind::AgentUpgrade));
     fleet.world.done(add(artifact(ArtifactKind::Agent, "0.4.0")));
     assert_eq!(fleet.world.state.artifacts.len(), 1);
+}
+
+#[test]
+fn removal_names_the_upgrade_for_which_an_agent_has_disconnected() {
+    let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
+    fleet.world.done(upgrade_agents("0.2.0"));
+    assert_eq!(fleet.planned_jobs(JobKind::UpgradeAgent).remove(0).node, id(4));
+    for (node, expected) in [(id(4), "to upgrade itself"), (id(5), "start the agent")] {
+        fleet.disconnect(&node);
+        let refusal = fleet.world.apply(StartRemoval { nodes: [node].into(), ..Default::default() }).unwrap_err();
+        assert!(refusal.to_string().contains(expected), "{refusal}");
+    }
 }
