@@ -15,26 +15,16 @@ use muster_state::{
     Digest,
     record::{Addon, Cluster},
 };
-use tokio::runtime::{Handle, RuntimeFlavor};
 use zeroize::Zeroizing;
 
 use crate::context::{Server, sealed_secret::Secret};
-
-/// Runs `pass`, which parses every object of an add-on, and lets another thread run the other tasks meanwhile. A small
-/// server has one work thread, so its connections would otherwise miss their keep-alive pings.
-fn blocking<T>(pass: impl FnOnce() -> T) -> T {
-    match Handle::try_current().map(|it| it.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(pass),
-        _ => pass(),
-    }
-}
 
 /// Decrypts the objects of an add-on.
 ///
 /// # Errors
 /// Returns an error if this server has no data keys, or the objects cannot be decrypted.
 pub(crate) fn open(server: &Server, cluster: &Cluster, addon: &Addon) -> anyhow::Result<Objects> {
-    blocking(|| Ok(Objects::unpack(&open_packed(server, cluster, addon)?)?))
+    Ok(Objects::unpack(&open_packed(server, cluster, addon)?)?)
 }
 
 fn open_packed(server: &Server, cluster: &Cluster, addon: &Addon) -> anyhow::Result<Zeroizing<Vec<u8>>> {
@@ -105,7 +95,7 @@ impl Desired {
         hasher: Hasher,
     ) -> Result<Self, String> {
         let own = objects.uses_endpoint().then(|| endpoint.to_owned());
-        Ok(Self { settings, objects: blocking(|| objects.resolve(spec, endpoint))?, endpoint: own, hasher })
+        Ok(Self { settings, objects: objects.resolve(spec, endpoint)?, endpoint: own, hasher })
     }
 
     /// Returns `object` in the form in which it is applied, with the hash of that form.

@@ -18,10 +18,12 @@ use crate::{
     sign_in::SignIn,
     store::{MembershipError, ProposeError, StateStore},
 };
+pub(crate) use cpu_bound::cpu_bound;
 use keyring::{Keyring, Keys};
 use urls::{UrlSettings, Urls};
 
 pub mod budgets;
+mod cpu_bound;
 pub(crate) mod files;
 pub mod keyring;
 pub mod sealed_secret;

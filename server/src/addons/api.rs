@@ -14,7 +14,7 @@ use muster_state::{
 };
 
 use super::{
-    Desired, Hasher, blocking,
+    Desired, Hasher,
     kubernetes::plan::{self, Effects},
     wire::{FIELD, Submitted},
 };
@@ -50,8 +50,8 @@ struct Revision {
 pub(crate) fn check(spec: &ClusterSpec, addons: &[Submitted]) -> Result<(), OperationError> {
     for Submitted { settings, parsed, .. } in addons {
         let invalid = |why| OperationError::invalid(FIELD, format!("add-on {}: {why}", settings.name));
-        blocking(|| parsed.objects.resolve(spec, &spec.kubernetes.endpoint)).map_err(invalid)?;
-        if blocking(|| parsed.objects.expose().filter(|it| it.is_workload()).count()) > limits::ADDON_LIST_MAX {
+        parsed.objects.resolve(spec, &spec.kubernetes.endpoint).map_err(invalid)?;
+        if parsed.objects.expose().filter(|it| it.is_workload()).count() > limits::ADDON_LIST_MAX {
             return Err(invalid(format!("it has more than {} workloads: split it", limits::ADDON_LIST_MAX)));
         }
     }
@@ -107,7 +107,7 @@ impl Plan {
     ) -> Result<Self, OperationError> {
         check(spec, &addons)?;
         let (mut plan, hasher) = (Self::of_list(cluster, &addons), Hasher::of(server, cluster)?);
-        let declared: Vec<ObjectId> = blocking(|| addons.iter().flat_map(|it| it.parsed.objects.ids()).collect());
+        let declared: Vec<ObjectId> = addons.iter().flat_map(|it| it.parsed.objects.ids()).collect();
         let declared: BTreeSet<[&str; 4]> = declared.iter().map(ObjectId::key).collect();
         for mut addon in addons {
             let (name, stored) = (addon.settings.name.clone(), cluster.addon(&addon.settings.name));
@@ -126,7 +126,7 @@ impl Plan {
                 }
                 // An unfinished revision passes its deletions on.
                 dropped = stored.content.prune.iter().filter(|_| cluster.is_addon_due(stored)).cloned().collect();
-                dropped.extend(blocking(|| objects.ids()).into_iter().filter(|_| cluster.initialised));
+                dropped.extend(objects.ids().into_iter().filter(|_| cluster.initialised));
                 dropped.retain(|id| !declared.contains(&id.key()));
                 if is_same {
                     // The chart may have generated other keys this time.
@@ -203,7 +203,7 @@ impl Plan {
         changes.extend((changes.is_empty() && !self.changes.is_empty()).then_some(None));
         for (at, change) in changes.into_iter().enumerate() {
             revision += 1;
-            let changed = change.map(|it| blocking(|| it.seal(server, id, revision, &hasher))).transpose()?;
+            let changed = change.map(|it| it.seal(server, id, revision, &hasher)).transpose()?;
             let command = SetAddons { cluster: id.clone(), revision, names: self.names.clone(), changed };
             server.store.propose_for(Request { id: request_id(request, at), ..request.clone() }, command).await?;
         }

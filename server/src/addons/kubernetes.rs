@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use self::apply::{Attempt, Incomplete};
 use crate::{
-    context::Server,
+    context::{Server, cpu_bound},
     kubernetes::{access::is_simulated, error::LinkError, health, nodes::NodeCache},
     maintenance::kubernetes::gates::{self, Excused},
 };
@@ -74,7 +74,7 @@ pub(crate) async fn reconcile(server: &Server, id: &ClusterId) -> Result<Infalli
         let (revision, inputs) = (addon.revision(), cluster.addon_inputs(addon));
         let new = || Retry { inputs: inputs.clone(), attempt: Attempt::default(), failures: 0, due_at: Instant::now() };
         let mut retry = retries.remove(&revision).unwrap_or_else(new);
-        let (phase, message) = match Box::pin(retry.attempt.run(server, cluster, addon)).await {
+        let (phase, message) = match cpu_bound(Box::pin(retry.attempt.run(server, cluster, addon))).await {
             Ok(()) if addon.is_handed_over || addon.content.workloads.is_empty() => (AddonPhase::Ready, String::new()),
             Ok(()) => (AddonPhase::Progressing, String::new()),
             Err(incomplete) => {

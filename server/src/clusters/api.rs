@@ -29,7 +29,7 @@ use crate::api::{
 use crate::enrolment::wire::token;
 use crate::{
     addons,
-    context::{OperationError, Server},
+    context::{OperationError, Server, cpu_bound},
     jobs::wire::lock,
     kubernetes, maintenance,
     store::ProposeError,
@@ -42,7 +42,8 @@ pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRe
     let spec = super::wire::parse_spec(body.spec)?;
     maintenance::generations::check_new(&spec, &Default::default())?;
     let addons = addons::wire::parse(sources).await?.unwrap_or_default();
-    let id = Box::pin(apply::create_with_addons(server, &request, (spec, NodeTokens::default()), addons)).await?;
+    let id =
+        cpu_bound(Box::pin(apply::create_with_addons(server, &request, (spec, NodeTokens::default()), addons))).await?;
     Ok(Response::new(view(server, &id)))
 }
 
@@ -81,7 +82,7 @@ pub(crate) async fn apply(
         releases,
         options,
     };
-    let applied = Box::pin(apply::run(server, request.clone(), params)).await?;
+    let applied = cpu_bound(Box::pin(apply::run(server, request.clone(), params))).await?;
     let operations = crate::operations::api::requested(server, &request);
     let Applied { cluster, outcome, changes, notes, plan } = applied;
     let now_ms = server.store.now_ms();

@@ -12,7 +12,6 @@ use muster_state::{
 
 use super::qualified_images;
 use crate::{
-    addons::blocking,
     context::{OperationError, Server},
     maintenance::download_check,
 };
@@ -36,7 +35,7 @@ pub(super) async fn check(
     let mut missing = BTreeSet::new();
     for bundle in &bundles {
         let architecture = if bundle.architecture == "aarch64" { "arm64" } else { "amd64" };
-        let needed = addons.iter().flat_map(|objects| blocking(|| qualified_images(objects, architecture)));
+        let needed = addons.iter().flat_map(|objects| qualified_images(objects, architecture));
         missing.extend(needed.filter(|image| !bundle.images.contains(image) && image.len() <= limits::CLAIM_MAX));
     }
     let images: Vec<String> = missing.into_iter().take(limits::ADDON_IMAGES_MAX).collect();

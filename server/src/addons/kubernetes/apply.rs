@@ -77,8 +77,7 @@ impl Attempt {
         let current = Box::new(server.cluster(&cluster.id).map_err(|error| Incomplete::Failed(error.to_string()))?);
         let mut declared = Vec::new();
         for other in &current.addons {
-            let objects = addons::open(server, &current, other).map_err(failed)?;
-            declared.extend(addons::blocking(|| objects.ids()));
+            declared.extend(addons::open(server, &current, other).map_err(failed)?.ids());
         }
         for id in addon.content.prune.iter().filter(|id| declared.iter().all(|other| other.key() != id.key())) {
             let pruned = Box::pin(applier.prune(id, &declared)).await;
@@ -91,9 +90,8 @@ impl Attempt {
     async fn apply_all(&mut self, applier: &mut Applier<'_>) -> Result<(), Incomplete> {
         let (desired, action, namespace) = (applier.desired, applier.rules.action, &applier.addon.content.namespace);
         // A hook Job follows the other hooks of its weight, such as its ServiceAccount.
-        let mut order: Vec<(Stage, bool, usize)> = addons::blocking(|| {
-            desired.objects.expose().enumerate().map(|(at, it)| (it.stage(action), it.is_hook_job(), at)).collect()
-        });
+        let mut order: Vec<(Stage, bool, usize)> =
+            desired.objects.expose().enumerate().map(|(at, it)| (it.stage(action), it.is_hook_job(), at)).collect();
         order.sort_unstable();
         let (mut errors, mut has_namespace) = (Vec::new(), false);
         for (stage, is_hook_job, at) in order {
