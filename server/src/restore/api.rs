@@ -44,7 +44,7 @@ async fn run(
     request: StateRequest,
     body: RestoreClusterRequest,
 ) -> Result<RestorePlan, OperationError> {
-    let id = server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).map(|it| it.id.clone()))?;
+    let id = resolve::existing_cluster_id(server, &body.cluster)?;
     let deadline = Instant::now() + AGENT_UPGRADE_TIMEOUT;
     await_agent_upgrades(server, &id, &body, deadline).await;
     let command = server.store.read(|state| parse(state, &body))?;
