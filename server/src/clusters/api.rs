@@ -65,8 +65,8 @@ pub(crate) async fn apply(
     let tokens = token::parse_node_tokens(&mut body)?;
     let nodes: std::collections::BTreeSet<NodeName> = tokens.tokens.iter().map(|token| token.node.clone()).collect();
     let spec = super::wire::parse_spec(body.spec)?;
-    let wire_spec = (&spec).into();
     let (dry_run, force, already_applied) = (body.dry_run, body.force, body.already_applied);
+    let wire_spec = dry_run.then(|| (&spec).into());
     let releases = maintenance::api::parse_releases(body.releases);
     let options = maintenance::api::parse_options(body.options)?;
     let params = ApplyClusterParams {
@@ -91,8 +91,7 @@ pub(crate) async fn apply(
     let live = live.into_iter().filter(|(node, _)| nodes.contains(node));
     let live_tokens = live.map(|(node, tokens)| (node.to_string(), tokens[0].to_string())).collect();
     // A cluster created in a dry run has no id and no pins.
-    let cluster =
-        cluster.map_or_else(|| Cluster { spec: Some(wire_spec), ..Cluster::default() }, |id| view(server, &id));
+    let cluster = cluster.map_or_else(|| Cluster { spec: wire_spec, ..Cluster::default() }, |id| view(server, &id));
     Ok(Response::new(ApplyClusterResponse {
         cluster: Some(cluster),
         outcome: outcome.to_string(),

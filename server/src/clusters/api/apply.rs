@@ -112,15 +112,15 @@ pub(crate) async fn run(
         Some(addons) if params.is_preview => AddonPlan::preview(&cluster, &addons),
         Some(addons) => Box::pin(AddonPlan::new(server, &cluster, &params.spec, addons)).await?,
     };
-    let dry_run = params.dry_run;
-    let mut applied = Box::pin(update(server, request.clone(), &cluster, params, &addons.deletions)).await?;
+    let (dry_run, id, addons_revision) = (params.dry_run, cluster.id.clone(), cluster.addons_revision);
+    let mut applied = Box::pin(update(server, request.clone(), cluster, params, &addons.deletions)).await?;
     if !addons.changes.is_empty() {
         applied.outcome = Outcome::Configured;
     }
     applied.changes.extend_from_slice(&addons.changes);
     applied.notes.append(&mut addons.notes);
     if !dry_run {
-        Box::pin(addons.store(server, &request, &cluster.id, cluster.addons_revision)).await?;
+        Box::pin(addons.store(server, &request, &id, addons_revision)).await?;
     }
     applied.notes.extend(lags);
     Ok(applied)
@@ -180,10 +180,11 @@ fn next_generations(
 async fn update(
     server: &Server,
     request: Request,
-    cluster: &Cluster,
+    stored: Box<Cluster>,
     params: ApplyClusterParams,
     deletions: &[String],
 ) -> Result<Applied, OperationError> {
+    let cluster = &*stored;
     let ApplyClusterParams {
         mut spec,
         tokens,
@@ -237,10 +238,13 @@ async fn update(
         || command.rollout.is_some()
         || !command.tokens.tokens.is_empty()
         || cluster.is_paused_for(muster_state::PauseReason::Restored);
+    let applied = Applied { cluster: Some(cluster.id.clone()), outcome, changes, notes, plan };
+    // A spec can take megabytes, and the write makes several more copies.
+    drop(stored);
     if has_effect && !dry_run {
         server.store.propose_for(request, *command).await?;
     }
-    Ok(Applied { cluster: Some(cluster.id.clone()), outcome, changes, notes, plan })
+    Ok(applied)
 }
 
 /// Returns the warnings about the spec's values, formatted as notes.
