@@ -70,8 +70,18 @@ pub struct RateLimiter {
 }
 
 impl RateLimiter {
-    fn new(burst: u32, refill: Duration) -> Self {
+    /// Creates a limiter that allows `burst` calls at once, and one more after each `refill`.
+    pub(crate) fn new(burst: u32, refill: Duration) -> Self {
         Self { burst, refill, buckets: Arc::default() }
+    }
+
+    /// Returns whether [`Self::take`] would succeed, without counting a call.
+    pub(crate) fn allows(&self, key: &str, now: Instant) -> bool {
+        self.buckets.lock().get(key).is_none_or(|empty_at| self.wait(*empty_at, now).is_zero())
+    }
+
+    fn wait(&self, empty_at: Instant, now: Instant) -> Duration {
+        empty_at.saturating_duration_since(now).saturating_sub(self.refill * (self.burst - 1))
     }
 
     /// Counts one call against the limit of `key`.
@@ -87,7 +97,7 @@ impl RateLimiter {
             buckets.reserve(live);
         }
         let empty_at = buckets.entry(key.to_owned()).or_insert(now);
-        let wait = empty_at.saturating_duration_since(now).saturating_sub(self.refill * (self.burst - 1));
+        let wait = self.wait(*empty_at, now);
         if !wait.is_zero() {
             return Err(wait);
         }
@@ -108,5 +118,16 @@ mod tests {
         assert_eq!((rate.take("ann", start), rate.take("bob", start)), (Err(refill), Ok(())));
         assert_eq!([(); 2].map(|()| rate.take("ann", start + refill)), [Ok(()), Err(refill)]);
         assert_eq!((0..9).filter(|_| rate.take("ann", start + refill * 100).is_ok()).count(), 3);
+    }
+
+    #[test]
+    fn check_does_not_count_as_a_call() {
+        let (refill, start) = (Duration::from_secs(20), Instant::now());
+        let rate = RateLimiter::new(2, refill);
+        for _ in 0..2 {
+            assert!((0..9).all(|_| rate.allows("ann", start)));
+            assert_eq!(rate.take("ann", start), Ok(()));
+        }
+        assert_eq!([start, start + refill].map(|now| rate.allows("ann", now)), [false, true]);
     }
 }

@@ -32,7 +32,7 @@ use super::{
     task::Shared,
     token_drift, tokens,
 };
-use crate::{addons, ca_rotation, maintenance};
+use crate::{addons, ca_rotation, context::budgets::RateLimiter, maintenance};
 
 /// The interval between checks that the API server is ready and accepts Muster's credentials.
 const HEARTBEAT: Duration = Duration::from_secs(10);
@@ -47,22 +47,6 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(300);
 /// The number of repairs that may follow each other without a delay, because one can overtake a series of deletions.
 const REPAIR_BURST: u32 = 3;
 
-/// Limits the rate of RBAC repairs, each of which issues an administrator's certificate.
-#[derive(Clone, Copy)]
-struct RepairBudget {
-    refilled_at: Instant,
-}
-
-impl RepairBudget {
-    fn allows(self, now: Instant) -> bool {
-        self.refilled_at <= now + REPAIR_INTERVAL * (REPAIR_BURST - 1)
-    }
-
-    fn spend(&mut self, now: Instant) {
-        self.refilled_at = self.refilled_at.max(now) + REPAIR_INTERVAL;
-    }
-}
-
 /// The state that the leader keeps across reconnects to one cluster's API.
 struct Link<'a> {
     shared: &'a Shared,
@@ -73,7 +57,8 @@ struct Link<'a> {
     destination: Option<Destination>,
     disconnected: Instant,
     needs_rights: bool,
-    repairs: RepairBudget,
+    /// The limit on RBAC repairs, each of which issues an administrator's certificate.
+    repairs: RateLimiter,
     highest_revision: HighestRevision,
 }
 
@@ -87,7 +72,7 @@ pub(super) async fn maintain(shared: &Shared) {
         destination: None,
         disconnected,
         needs_rights: false,
-        repairs: RepairBudget { refilled_at: Instant::now() },
+        repairs: RateLimiter::new(REPAIR_BURST, REPAIR_INTERVAL),
         highest_revision: HighestRevision::default(),
     };
     let mut backoff = Backoff::new();
@@ -103,7 +88,7 @@ pub(super) async fn maintain(shared: &Shared) {
                 tracing::info!(cluster = %shared.id, err = %why, "the link to a cluster could not commit to the Raft log; retrying")
             }
             _ => {
-                link.needs_rights |= error.is_forbidden() && link.repairs.allows(Instant::now());
+                link.needs_rights |= error.is_forbidden() && link.repairs.allows(shared.id.as_str(), Instant::now());
                 let (condition, message) = error.to_link();
                 if record(shared, condition, message.clone()).await {
                     tracing::warn!(cluster = %shared.id, err = %message, "the link to a cluster's API is down: {condition:?}");
@@ -179,7 +164,7 @@ impl Link<'_> {
                 Box::pin(etcd_data::monitor(shared, &access, &client, &mut self.highest_revision)),
                 Box::pin(ca_rotation::kubernetes::restart_restored_pods(server, id)),
                 Box::pin(heartbeat(shared, &access, &client)),
-                Box::pin(only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, self.repairs)))),
+                Box::pin(only_if(has_own_rbac, Box::pin(watch_rights(&client, &cluster, &self.repairs)))),
                 Box::pin(async {
                     nodes_listed.cancelled().await;
                     if approves {
@@ -217,7 +202,8 @@ impl Link<'_> {
         {
             rbac_install::install_all(&self.shared.server, cluster, &connected).await?;
             if cluster.rbac_installed {
-                self.repairs.spend(Instant::now());
+                // A change of the wanted policies is installed even beyond the limit.
+                _ = self.repairs.take(cluster.id.as_str(), Instant::now());
             }
         }
         self.needs_rights = false;
@@ -274,32 +260,14 @@ async fn heartbeat(shared: &Shared, access: &Access, client: &Client) -> Result<
 
 /// Polls Muster's RBAC objects and admission policy in the cluster. If one is missing or modified,
 /// returns an error so that the caller reconnects and repairs it.
-async fn watch_rights(client: &Client, cluster: &Cluster, repairs: RepairBudget) -> Result<Infallible, LinkError> {
+async fn watch_rights(client: &Client, cluster: &Cluster, repairs: &RateLimiter) -> Result<Infallible, LinkError> {
     sleep(HEARTBEAT).await;
     loop {
-        if repairs.allows(Instant::now())
+        if repairs.allows(cluster.id.as_str(), Instant::now())
             && let Some(object) = rbac_install::find_drift(client, cluster).await?
         {
             return Err(LinkError::down(LinkCondition::Forbidden, format!("{object} is missing or was changed")));
         }
         sleep(DRIFT_INTERVAL).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn three_repairs_follow_each_other_and_later_ones_wait() {
-        let start = Instant::now();
-        let mut budget = RepairBudget { refilled_at: start };
-        let mut repaired_after = |seconds: &u64| {
-            let now = start + Duration::from_secs(*seconds);
-            budget.allows(now).then(|| budget.spend(now)).is_some()
-        };
-        let seconds: Vec<u64> = (0..700).step_by(10).filter(&mut repaired_after).collect();
-        assert_eq!(seconds, [0, 10, 20, 300, 600]);
-        assert_eq!((9_000..9_100).filter(repaired_after).count(), 3);
     }
 }
