@@ -187,9 +187,17 @@ muster wait cluster/lab --for control-planes=1,workers=1 --timeout 10m
 create_secret first
 kubectl create deployment app --image "$(image pause)"
 # The cluster's own gates must not notice a broken worker.
-kubectl -n kube-system patch deployment coredns -p '{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"n1"}}}}}'
+cat >"$WORK/coredns.yaml" <<'END'
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: coredns, namespace: kube-system }
+spec: { template: { spec: { nodeSelector: { kubernetes.io/hostname: n1 } } } }
+END
+edit_spec '.addons += [{ name: "dns", files: ["coredns.yaml"] }]'
+roll_out
 kubectl -n kube-system rollout status deployment coredns --timeout 3m
-wait_until_ready
+dns_nodes() { kubectl -n kube-system get pods -l k8s-app=kube-dns -o json | jq -r '[.items[].spec.nodeName] | unique | join(" ")'; }
+check_eventually 60 "CoreDNS runs only on the control plane" n1 dns_nodes
 wait_for_observer
 check_eventually 30 "Muster knows the data's identity" True/Unchanged condition EtcdDataIntact
 run_sections recover
