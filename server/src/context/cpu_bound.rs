@@ -13,8 +13,8 @@ use tokio::{
 /// lets another thread run the other tasks meanwhile. A small server has one work thread, so its connections would
 /// otherwise miss their keep-alive pings.
 ///
-/// At most as many of these futures compute at once as the runtime has work threads, which bounds their memory and
-/// leaves processor time for Raft. One that awaits does not count.
+/// At most as many of these futures compute at once as the runtime has work threads, which leaves processor time for
+/// Raft. One that awaits does not count, but keeps its memory.
 pub(crate) async fn cpu_bound<F: Future>(future: Pin<Box<F>>) -> F::Output {
     static PERMITS: OnceLock<Semaphore> = OnceLock::new();
     let runtime = Handle::current();
