@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, eventually};
+use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, Terminal, eventually};
 
 const RESTORE: [&str; 4] = ["cluster", "restore", "prod", "--yes"];
 
@@ -59,6 +59,9 @@ fn healthy_cluster_is_restored_only_from_an_explicit_and_intact_snapshot() -> Re
 fn lost_cluster_is_restored_on_a_pending_machine_and_a_returning_control_plane_is_stopped() -> Result<()> {
     let server = Server::bootstrap()?;
     let mut old = formed(&server)?;
+    let too_early = Terminal::of(&server, &[&RESTORE[..], &["--powered-off", "cp2", "--dry-run"]].concat())?;
+    too_early.reads(LONG_TIMEOUT, "trying for another")?;
+    drop(too_early);
     for machine in &mut old {
         machine.report_fault(&server, "ApiServerDown EtcdNoQuorum")?;
     }

@@ -79,7 +79,8 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     if has_quorum && args.snapshot.is_none() {
         // The server refuses this unless quorum was just lost, so ask before taking snapshots. Other errors can be about
         // a missing or damaged snapshot, which a survivor's data replaces.
-        if let Some(failure) = plan(&request, session, is_quorum_refusal).await.err().filter(is_quorum_refusal) {
+        if let Some(failure) = plan(&request, session, console, is_quorum_refusal).await.err().filter(is_quorum_refusal)
+        {
             return Err(failure);
         }
     }
@@ -90,7 +91,7 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
         _ => args.snapshot.is_none(),
     });
     let (plan, saved) = match is_moot {
-        true => (plan(&request, session, is_failed_precondition).await?, Vec::new()),
+        true => (plan(&request, session, console, is_failed_precondition).await?, Vec::new()),
         false => Box::pin(salvage_and_plan(args, &name, &request, session, console)).await?,
     };
     let summary = summary(&name, &plan, &saved);
@@ -184,7 +185,7 @@ async fn salvage_and_plan(
         for node in &survivors {
             saved.extend(salvage(cluster, node, session, console).await?);
         }
-        planned = Some(plan(request, session, is_failed_precondition).await);
+        planned = Some(plan(request, session, console, is_failed_precondition).await);
     }
 }
 
@@ -214,14 +215,17 @@ async fn salvage(
 async fn plan(
     request: &RestoreClusterRequest,
     session: &Session,
+    console: &mut Console,
     may_be_outdated: fn(&Failure) -> bool,
 ) -> Result<RestorePlan, Failure> {
-    let deadline = Instant::now() + DETECTION_TIMEOUT;
+    let (deadline, spinner) = (Instant::now() + DETECTION_TIMEOUT, console.spinner("planning the restore"));
     loop {
         match call(request, session).await {
             Err(failure)
                 if !request.powered_off.is_empty() && may_be_outdated(&failure) && Instant::now() < deadline =>
             {
+                let left = deadline.saturating_duration_since(Instant::now()).as_secs();
+                spinner.set_message(format!("trying for another {left} s: {}", plain(&failure.message)));
                 sleep(PLAN_INTERVAL).await
             }
             result => return result,
