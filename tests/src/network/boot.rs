@@ -2,22 +2,27 @@
 //! busybox serves the kernel and image, and Muster's servers provide everything else.
 //! `tests/network-boot` prepares the kernel, image and agent.
 
+use std::cell::RefCell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use tempfile::TempDir;
 
 use super::tools::ip;
 use super::{Network, command_in};
-use crate::binaries;
 use crate::process::{Process, tool};
+use crate::{binaries, eventually};
 
 /// Last octet of the address in the hub namespace that serves DHCP, the kernel and the image.
 const HOST: u8 = 200;
 pub(super) const OVMF: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const IPXE: &str = "/usr/lib/ipxe/ipxe.efi";
+/// Time limit for a boot, in case it hangs. Not a performance requirement: the emulated machine takes 90 s when 2 other
+/// cores are busy.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The files for network boot, as prepared by `tests/network-boot/prepare.sh`.
 #[derive(Debug)]
@@ -93,12 +98,33 @@ pub struct VirtualMachine {
     /// The machine's SMBIOS UUID.
     pub uuid: String,
     console: PathBuf,
-    _processes: Vec<Process>,
+    qemu: RefCell<Process>,
+    _services: Vec<Process>,
 }
 
 impl VirtualMachine {
     pub(super) fn new(uuid: &str, console: PathBuf, machine: Process) -> Self {
-        Self { uuid: uuid.to_owned(), console, _processes: vec![machine] }
+        Self { uuid: uuid.to_owned(), console, qemu: RefCell::new(machine), _services: Vec::new() }
+    }
+
+    /// Polls `probe` like [`eventually`], for as long as a boot may take.
+    ///
+    /// # Errors
+    /// Fails with the console's output on a timeout, or as soon as QEMU has exited.
+    pub fn wait_for<T>(&self, what: &str, mut probe: impl FnMut() -> Result<T, String>) -> Result<T> {
+        let result = eventually(what, BOOT_TIMEOUT, || {
+            // Before the probe, which must see the machine's last output.
+            let exit = self.qemu.borrow_mut().try_wait();
+            match (probe(), exit) {
+                (Ok(value), _) => Ok(Ok(value)),
+                (Err(status), Ok(None)) => Err(status),
+                (Err(status), Ok(Some(code))) => {
+                    Ok(Err(anyhow!("{what}: QEMU exited with {code}; last seen: {status}")))
+                }
+                (Err(_), Err(error)) => Ok(Err(error)),
+            }
+        });
+        result.flatten().with_context(|| format!("the machine's console:\n{}", self.console()))
     }
 
     /// Returns the machine's serial console output without escape sequences.
@@ -181,6 +207,6 @@ impl Network {
             args.extend(["-drive", "if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd"]);
         }
         let machine = start("qemu-system-x86_64", &args)?;
-        Ok(VirtualMachine { uuid, console, _processes: vec![machine, dhcp, web] })
+        Ok(VirtualMachine { uuid, console, qemu: RefCell::new(machine), _services: vec![dhcp, web] })
     }
 }

@@ -3,15 +3,11 @@
 //! address and image.
 
 use std::fs;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::network::{Board, Network, SmallImage, VirtualMachine};
-use muster_tests::{ClusterFile, Server, ServerSettings, Swtpm, eventually};
+use muster_tests::{ClusterFile, Server, ServerSettings, Swtpm};
 use serde_json::Value;
-
-/// Time limit for a boot, in case it hangs. Not a performance requirement.
-const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// A server, a boot image and a network. The field order determines the drop order.
 struct Fixture {
@@ -46,9 +42,9 @@ impl Fixture {
     }
 
     fn node(&self, machine: &VirtualMachine, is: impl Fn(&Value) -> bool) -> Result<Value> {
-        eventually("the expected node record", BOOT_TIMEOUT, || {
+        machine.wait_for("the expected node record", || {
             let nodes = self.server.nodes().map_err(|error| error.to_string())?;
-            nodes.iter().find(|node| is(node)).cloned().ok_or_else(|| format!("{nodes:?}\n{}", machine.console()))
+            nodes.iter().find(|node| is(node)).cloned().ok_or_else(|| format!("{nodes:?}"))
         })
     }
 
@@ -74,10 +70,10 @@ fn pool() -> ClusterFile {
 
 /// Waits for a complete console line that contains `words`, and returns it.
 fn wait_for_console_line(machine: &VirtualMachine, words: &str) -> Result<String> {
-    eventually(words, BOOT_TIMEOUT, || {
+    machine.wait_for(words, || {
         let console = machine.console();
         let line = console.split_inclusive('\n').find(|line| line.contains(words) && line.ends_with('\n'));
-        line.map(str::to_owned).ok_or(console.clone())
+        line.map(str::to_owned).ok_or_else(|| "no such line".to_owned())
     })
 }
 

@@ -3,15 +3,11 @@
 //! approval and shows its key fingerprint on the console.
 
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
 use muster_tests::network::{Firmware, Network, boot_files};
-use muster_tests::{Server, ServerSettings, eventually};
-
-/// Time limit from power-on to pending approval, in case the boot hangs. Not a performance
-/// requirement: the emulated machine takes 90 s when 2 other cores are busy.
-const BOOT_TIMEOUT: Duration = Duration::from_secs(600);
+use muster_tests::{Server, ServerSettings};
 
 /// Serializes the tests, because an emulated machine keeps 2 cores busy.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -34,21 +30,21 @@ fn check_network_boot(firmware: Firmware) -> Result<()> {
     );
     let started_at = Instant::now();
     let machine = network.power_on(firmware, &files, &script, server.home())?;
-    let node = eventually("a machine that waits for approval", BOOT_TIMEOUT, || {
+    let node = machine.wait_for("a machine that waits for approval", || {
         let nodes = server.nodes().map_err(|error| error.to_string())?;
-        nodes.into_iter().next().ok_or_else(|| {
-            let console = machine.console();
-            let last: Vec<&str> = console.lines().rev().take(20).collect();
-            format!("the end of its console, the last line first:\n{}", last.join("\n"))
-        })
+        nodes.into_iter().next().ok_or_else(|| "no node".to_owned())
     })?;
     eprintln!("{firmware:?}: waits for approval {} s after power on", started_at.elapsed().as_secs());
     ensure!(node["phase"] == "PendingApproval" && node["facts"]["uuid"] == machine.uuid, "{node:#}");
     ensure!(node["facts"]["ephemeralState"] == true, "{node:#}");
     let key = node["keyFingerprint"].as_str().context("no key")?.to_owned();
-    eventually("the same key on its console", BOOT_TIMEOUT, || {
+    machine.wait_for("the same key on its console", || {
         let console = machine.console();
-        if console.contains(&key) && console.contains("waiting for approval") { Ok(()) } else { Err(console) }
+        if console.contains(&key) && console.contains("waiting for approval") {
+            Ok(())
+        } else {
+            Err(format!("no {key}"))
+        }
     })
 }
 
