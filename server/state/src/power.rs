@@ -225,7 +225,7 @@ impl State {
         } else if task.step() == Some(Step::Switch(PowerState::Off)) {
             self.policy_blocker(task, now_ms)
         } else {
-            self.relies_on_off(task.cluster, task.name).then(msg::power_on_during_removal)
+            self.must_stay_off(task.cluster, task.name).then(msg::power_on_during_removal)
         }
     }
 

@@ -38,8 +38,14 @@ impl State {
 
     /// Checks whether a removal or a restore still needs the fenced machine `name` to be off.
     pub fn relies_on_off(&self, cluster: &Cluster, name: &NodeName) -> bool {
-        let Some(fence) = cluster.fence(name) else { return false };
-        let removal = self.nodes.get(&fence.node).and_then(|node| node.maintenance.removal.as_ref());
+        cluster.fence(name).is_some() && self.must_stay_off(cluster, name)
+    }
+
+    /// Checks whether a removal or a restore still needs the machine `name` to be off, on the word of a fence or a user.
+    pub(super) fn must_stay_off(&self, cluster: &Cluster, name: &NodeName) -> bool {
+        let fenced = cluster.fence(name).and_then(|fence| self.nodes.get(&fence.node));
+        let node = fenced.or_else(|| self.node_named(&cluster.id, name));
+        let removal = node.and_then(|node| node.maintenance.removal.as_ref());
         let restore = cluster.restore.as_ref().filter(|_| cluster.is_restoring());
         removal.is_some_and(|it| it.powered_off && it.stage < RemovalStage::Delete)
             || restore.is_some_and(|it| it.powered_off_names.contains(name))

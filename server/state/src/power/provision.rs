@@ -95,7 +95,8 @@ impl State {
         let Task { cluster, name, work, .. } = task;
         let Some(node) = self.node_named(&cluster.id, name) else {
             let pool = work.provision.as_ref().map(|it| it.pool.as_str());
-            return Progress::Waiting(msg::machine_awaits_approval(&pool, name));
+            let awaits_approval = || Progress::Waiting(msg::machine_awaits_approval(&pool, name));
+            return self.why_new_node_is_gone(task).map_or_else(awaits_approval, fail);
         };
         let has_stopped = node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0);
         let is_from_disk = work.provision.as_ref().is_some_and(|it| it.former.is_some())
@@ -112,6 +113,16 @@ impl State {
         } else {
             Progress::Waiting(node.message.clone())
         }
+    }
+
+    /// Returns why the task's new node was removed, if that has happened during the current step.
+    fn why_new_node_is_gone(&self, Task { cluster, name, work, .. }: Task<'_>) -> Option<Message> {
+        let former = work.provision.as_ref()?.former.as_ref();
+        let (_, removed) = self.removed_nodes.iter().find(|(id, it)| {
+            let has_name = it.name.as_ref().is_some_and(|(of, own)| *of == cluster.id && own == name);
+            has_name && it.removed_ms >= work.since_ms && Some(*id) != former
+        })?;
+        Some(removed.reason.clone())
     }
 
     /// Returns the consent to overwrite the former node's system, if the new node may be given it now.

@@ -339,6 +339,22 @@ fn power_operations_have_their_effects() {
 }
 
 #[test]
+fn machine_that_is_confirmed_to_be_off_is_not_powered_on_before_the_restored_etcd_runs() {
+    let cycle = Op::Power(0, PowerAction::Cycle, Urgency::Normal);
+    let restore = [Op::Inject(0, Fault::PoweredOff), Op::RestoreCluster(0)];
+    run(&[&[Op::Snapshot][..], &restore, &[Op::Tick(1), cycle, Op::Settle]].concat());
+    run(&[&[Op::Snapshot, cycle, Op::ChangeLeader][..], &restore, &[Op::Settle]].concat());
+}
+
+#[test]
+fn reinstall_ends_if_its_new_node_is_removed() {
+    for (at, ticks) in [(0, 21), (WORKER, 14)] {
+        let reinstall = Op::Power(at, PowerAction::Reinstall, Urgency::Normal);
+        run(&[Op::Snapshot, reinstall, Op::Tick(ticks), Op::Remove(at, Urgency::Normal), Op::Settle]);
+    }
+}
+
+#[test]
 fn fence_spares_etcds_quorum_and_a_restore_waits_for_a_fenced_machine_that_runs() {
     let fence = |at| Op::Power(at, PowerAction::Fence, Urgency::Now);
     let model = Model::after(&[fence(0), fence(1), Op::Settle]);
