@@ -41,7 +41,7 @@ impl State {
         cluster.fence(name).is_some() && self.must_stay_off(cluster, name)
     }
 
-    /// Checks whether a removal or a restore still needs the machine `name` to be off, on the word of a fence or a user.
+    /// Checks whether a removal or a restore still needs the machine `name` to be off, with or without a fence.
     pub(super) fn must_stay_off(&self, cluster: &Cluster, name: &NodeName) -> bool {
         let fenced = cluster.fence(name).and_then(|fence| self.nodes.get(&fence.node));
         let node = fenced.or_else(|| self.node_named(&cluster.id, name));
