@@ -54,7 +54,7 @@ pub enum Rule {
     Pause,
     /// A maintenance window is open.
     Window,
-    /// The worker is already in maintenance, or fewer than `maxUnavailable` workers of its pool are.
+    /// Fewer than `maxUnavailable` other workers of the pool are in maintenance.
     Concurrency,
     /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
     /// to be. For a control plane: no other one is in a maintenance cycle, or is restarting.
@@ -264,7 +264,7 @@ impl State {
             Rule::Domain => self.other_busy_domain(cluster, node?),
             Rule::Exclusion | Rule::Quorum | Rule::Drains if node.is_some_and(|it| !it.is_control_plane()) => None,
             Rule::Exclusion => self.busy_control_plane(cluster, node, now_ms),
-            Rule::Quorum => self.unhealthy_peer(cluster, node?),
+            Rule::Quorum => self.unhealthy_peer(cluster, node?, now_ms),
             Rule::EtcdMember => self.why_machine_may_be_member(cluster, node?).map(Blocker::Waiting),
             Rule::Drains => self.is_evicting(cluster, now_ms).then(|| Blocker::Waiting(msg::drain_in_progress())),
         }

@@ -105,6 +105,11 @@ impl Cluster {
         self.machines.get(name)?.bmc.as_ref()
     }
 
+    /// Checks whether the last request to the machine's BMC was to power on, and is too recent to show.
+    pub(crate) fn is_powering_on(&self, name: &NodeName) -> bool {
+        self.machines.get(name).and_then(|it| it.in_flight).is_some_and(|sent| sent.state == PowerState::On)
+    }
+
     /// Describes an unanswered request to the machine's BMC that may still take it out of the state `wanted`.
     fn opposing_request(&self, name: &NodeName, wanted: PowerState, now_ms: u64) -> Option<Message> {
         let sent = self.machines.get(name)?.in_flight?;

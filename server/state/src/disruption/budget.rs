@@ -61,7 +61,9 @@ impl PoolUsage {
     pub fn violates(self, rule: Rule, node: Availability) -> bool {
         let is_known_down = node.is_down() && node != Availability::Unknown;
         let others_down = self.down.saturating_sub(u32::from(node.is_down()));
-        (rule == Rule::Concurrency && self.in_maintenance >= self.budget && node != Availability::InMaintenance)
+        // The node's own maintenance may have begun without a free slot, as with `--now` or an uncordon.
+        let others_in_maintenance = self.in_maintenance.saturating_sub(u32::from(node == Availability::InMaintenance));
+        (rule == Rule::Concurrency && others_in_maintenance >= self.budget)
             || (rule == Rule::Budget && others_down >= self.budget && !is_known_down)
     }
 }

@@ -59,13 +59,15 @@ impl State {
     }
 
     /// Checks [`Rule::Quorum`](super::Rule::Quorum) for the control plane `node`.
-    pub(super) fn unhealthy_peer(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
+    pub(super) fn unhealthy_peer(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Blocker> {
         let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
         let etcd_joiner = cluster.lock(LockKind::EtcdJoin).holder;
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
         let of_nodes = others.find_map(|other| match other.has_joined() {
             true => why_down_except(other, node.stopped_pods())
                 .or_else(|| other.why_not_back())
+                // Its Pods still run, and etcd reports on no member once most of them are like this.
+                .or_else(|| self.has_expired(other, now_ms).then(msg::its_certificates_have_expired))
                 .map(|why| Blocker::Down(other.label(), why)),
             // No node joins etcd until this one is back, so it must not wait for joining nodes.
             false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Blocker::Joining(other.label())),

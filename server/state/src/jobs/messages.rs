@@ -37,6 +37,7 @@ messages! {
     agent_too_old() = "its agent is too old";
     agent_disconnected() = "its agent is disconnected";
     kubelet_not_running() = "its kubelet is not running";
+    its_certificates_have_expired() = "its certificates have expired";
     static_pod_not_running(pod) = "its {pod} is not running";
     job_dependency_failed(id) = "it depends on {id}, which did not succeed";
     invalid_job_argument(kind, argument) = "{}", argument_error(kind, argument).unwrap_or_default();

@@ -117,12 +117,8 @@ impl State {
 
     /// Returns why the task's new node was removed, if that has happened during the current step.
     fn why_new_node_is_gone(&self, Task { cluster, name, work, .. }: Task<'_>) -> Option<Message> {
-        let former = work.provision.as_ref()?.former.as_ref();
-        let (_, removed) = self.removed_nodes.iter().find(|(id, it)| {
-            let has_name = it.name.as_ref().is_some_and(|(of, own)| *of == cluster.id && own == name);
-            has_name && it.removed_ms >= work.since_ms && Some(*id) != former
-        })?;
-        Some(removed.reason.clone())
+        cluster.past_names.revoked.get(name).filter(|removed_ms| **removed_ms >= work.since_ms)?;
+        Some(self.removed_as(&cluster.id, name.as_str()).map_or_else(msg::removed_by_user, |it| it.reason.clone()))
     }
 
     /// Returns the consent to overwrite the former node's system, if the new node may be given it now.

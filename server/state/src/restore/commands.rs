@@ -161,6 +161,11 @@ impl RestoreCluster {
             if !unreachable.contains(name) && !confirmed(name) {
                 return Err(Refusal::invalid("powered_off", msg::not_an_old_control_plane(name)));
             }
+            // The user may have looked before the request took effect, so a client must not simply try again.
+            // A fence is checked again before the restored etcd starts.
+            if cluster.is_powering_on(name) && !state.is_fenced(cluster, name) && !confirmed(name) {
+                return Err(Refusal::invalid("powered_off", msg::control_plane_is_powering_on(name)));
+            }
         }
         let missing: Vec<&NodeName> = unreachable.iter().filter(|name| !self.powered_off.contains(*name)).collect();
         if missing.is_empty() {

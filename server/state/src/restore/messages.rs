@@ -8,6 +8,8 @@ messages! {
         "snapshot {number} was taken while the cluster's endpoint was {endpoint}, which the nodes no longer use: \
          choose a snapshot from after the endpoint changed";
     not_powered_off(name, sign) = "control plane {name} is not powered off: {sign}";
+    control_plane_is_powering_on(name) =
+        "Muster has just asked the BMC of {name} to power on: run `muster node fence {name}`, or wait for its agent";
     implausible_revision(snapshot, revision) =
         "snapshot {snapshot} claims the implausible revision {revision}; choose an earlier snapshot";
     not_an_old_control_plane(name) = "{name} is not an unreachable control plane of this cluster";

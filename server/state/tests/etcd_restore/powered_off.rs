@@ -2,7 +2,7 @@
 
 use muster_cluster::condition::{ClusterCondition::ControllerManagerReady, ConditionStatus};
 use muster_state::{
-    Digest,
+    Digest, Refusal,
     command::{
         AdvancePower, EtcdObserved, ObserveEtcd, ObserveNodes, PowerAction, PowerEvent, RequestPower, SetBmc,
         StartRemoval,
@@ -150,19 +150,56 @@ fn ready_node_ends_a_fence_only_if_the_node_controller_could_have_noticed_its_si
     assert!(!is_fenced_after(&mut world, 180_000));
 }
 
-#[test]
-fn restore_waits_for_an_unanswered_power_on_of_a_fenced_machine() {
-    let (mut world, name) = (with_silent_cp3(), world::name("cp3"));
+fn with_bmc_of_silent_cp3() -> World {
+    let mut world = with_silent_cp3();
     let facts = &world.node(&id(3)).facts;
     let identity = SystemIdentity { uuid: facts.uuid.clone(), serial: facts.serial.clone(), sku: String::new() };
     let (address, system, credentials) = (String::new(), String::new(), world::secret(1));
     let bmc = Some(Bmc { address, system, certificate: Digest([1; 32]), identity, credentials });
-    world.done(SetBmc { cluster: c1(), name: name.clone(), bmc });
+    world.done(SetBmc { cluster: c1(), name: world::name("cp3"), bmc });
+    world
+}
+
+/// Returns the command that precedes the next request to the BMC of cp3.
+fn send(world: &World) -> AdvancePower {
+    let name = world::name("cp3");
+    let position = Some(world.state.power_task(&c1(), &name).unwrap().position());
+    AdvancePower { cluster: c1(), name, position, event: PowerEvent::Send }
+}
+
+#[test]
+fn restore_refuses_a_confirmation_that_may_precede_a_power_on() {
+    let mut world = with_bmc_of_silent_cp3();
+    world.done(request(PowerAction::On));
+    world.done(send(&world));
+    for event in [PowerEvent::Answered, PowerEvent::Done] {
+        world.done(AdvancePower { event, ..send(&world) });
+        let refusal = restore(&["cp3"]).preview(&world.state).err();
+        assert!(matches!(refusal, Some(Refusal::Invalid { .. })), "{refusal:?}");
+    }
+    assert!(!is_fenced_after(&mut world, 60_000));
+    assert_eq!(refusals(&world)[1], None);
+}
+
+#[test]
+fn machine_is_not_powered_on_while_its_removal_relies_on_it_being_off() {
+    let mut world = with_bmc_of_silent_cp3();
+    world.done(request(PowerAction::On));
+    let needs_bmc = |world: &World| {
+        world.state.needs_bmc(world.state.power_task(&c1(), &world::name("cp3")).unwrap(), world.now_ms)
+    };
+    assert!(needs_bmc(&world));
+    world.done(StartRemoval { nodes: [id(3)].into(), powered_off: [id(3)].into(), ..StartRemoval::default() });
+    assert!(!needs_bmc(&world));
+}
+
+#[test]
+fn restore_waits_for_an_unanswered_power_on_of_a_fenced_machine() {
+    let mut world = with_bmc_of_silent_cp3();
     world.done(request(PowerAction::FencePoweredOff));
     assert!(is_fenced_after(&mut world, 0));
     world.done(request(PowerAction::Unfence));
-    let position = Some(world.state.power_task(&c1(), &name).unwrap().position());
-    world.done(AdvancePower { cluster: c1(), name, position, event: PowerEvent::Send });
+    world.done(send(&world));
 
     world.done(restore(&["cp3"]));
     end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));

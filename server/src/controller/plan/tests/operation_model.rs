@@ -347,6 +347,27 @@ fn machine_that_is_confirmed_to_be_off_is_not_powered_on_before_the_restored_etc
 }
 
 #[test]
+fn restore_continues_if_an_unfenced_machine_has_lost_its_power_again() {
+    let power = |action| Op::Power(0, action, Urgency::Normal);
+    let unfenced = [Op::Snapshot, power(PowerAction::Fence), Op::Tick(3), power(PowerAction::Unfence), Op::Tick(2)];
+    run(&[&unfenced[..], &[Op::Inject(0, Fault::PoweredOff), Op::RestoreCluster(0), Op::Settle]].concat());
+}
+
+#[test]
+fn only_control_plane_with_valid_certificates_is_not_powered_off() {
+    let renewing = [Op::Snapshot, Op::Age(None, Certificates::Expired), Op::Tick(1), Op::ChangeLeader];
+    run(&[&renewing[..], &[Op::Power(0, PowerAction::Fence, Urgency::Normal), Op::Tick(3)]].concat());
+}
+
+#[test]
+fn cycle_that_began_without_a_slot_gives_none_to_a_rollout() {
+    let rotation = [Op::Snapshot, Op::RotateCa(Mode::Unspecified)];
+    run(&[&rotation[..], &[Op::Tick(40), Op::Uncordon(WORKER + 1), Op::Settle]].concat());
+    let reboot = [Op::Reboot(WORKER + 1, Urgency::Now), Op::Tick(0), Op::Deliver(Delivery::Reversed), Op::Settle];
+    run(&[&rotation[..], &[Op::Tick(13), Op::ChangeLeader], &reboot].concat());
+}
+
+#[test]
 fn reinstall_ends_if_its_new_node_is_removed() {
     for (at, ticks) in [(0, 21), (WORKER, 14)] {
         let reinstall = Op::Power(at, PowerAction::Reinstall, Urgency::Normal);

@@ -75,6 +75,9 @@ impl Model {
             }
             self.report_power(at, Some(position), PowerEvent::Answered);
             self.observe();
+        } else {
+            // The leader repeats a refused request until the step times out.
+            self.report_power(at, Some(position), PowerEvent::Failed("timed out".to_owned()));
         }
     }
 
