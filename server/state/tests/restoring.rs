@@ -194,6 +194,20 @@ fn machine_that_joined_again_after_the_backup_resumes_at_its_own_attempt() {
 }
 
 #[test]
+fn machine_that_is_due_to_move_resumes_if_it_is_approved_into_its_next_pool() {
+    let (mut world, id) = (World::busy(), NodeId::from("04node"));
+    world.settle();
+    let place = world.node(&id).placement().unwrap().clone();
+    let cluster = world.state.clusters.get_mut(&place.cluster).unwrap();
+    cluster.spec.pools.push(muster_cluster::Pool::new("next", place.role));
+    cluster.configuration.moves.insert(place.name.clone(), "next".into());
+    restore(&mut world);
+    let queued = world.enrol_as(4, "04again", 4, None).node;
+    world.approve(&queued, |it| (it.pool, it.name) = (Some("next".into()), Some(place.name.clone()))).unwrap();
+    assert_eq!((world.node(&id).placement(), world.node(&id).phase), (Some(&place), Phase::Ready));
+}
+
+#[test]
 fn machine_approved_again_after_a_restore_becomes_ready_without_rejoining_the_cluster() {
     let mut world = World::busy();
     world.settle();

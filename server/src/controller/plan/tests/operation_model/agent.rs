@@ -196,9 +196,8 @@ impl Model {
         let facts = Facts { was_node: node.id.to_string(), ..node.facts.clone() };
         let state = &mut self.world.state;
         let pending = state.apply_command(now_ms, Enrol { facts, ..mk_enrol(&candidate, None) }).unwrap().node;
-        let place = node.placement().unwrap();
-        let approval = ApproveNode::in_place_of(&state.nodes[&pending], place);
-        state.apply_command(now_ms, ApproveNode { name: Some(place.name.clone()), replace: true, ..approval }).unwrap();
+        let approval = ApproveNode::in_place_of(&state.nodes[&pending], node.placement().unwrap());
+        state.apply_command(now_ms, ApproveNode { replace: true, ..approval }).unwrap();
     }
 
     /// Starts the next job of machine `at`, if it is idle.

@@ -12,16 +12,18 @@ use crate::{
 /// The record must:
 ///
 /// - be listed in `replaced`,
-/// - have the same cluster, pool and node name as `to`,
+/// - have the same cluster and node name as `to`, and be in its pool or be due to move there,
 /// - have had no identity key verified since the restore, and
 /// - have the node ID that the machine reports as its previous one.
 pub(super) fn find_backup_record(state: &State, machine: &Node, replaced: &[NodeId], to: &Placement) -> Option<NodeId> {
     let is_former = |node: &&Node| {
         let was = node.placement();
         let is_remembered = machine.facts.was_node == node.id.as_str();
+        let destination = state.clusters.get(&to.cluster).and_then(|cluster| cluster.destination_of(node));
+        let has_pool = |was: &Placement| was.pool == to.pool || destination.is_some_and(|pool| pool.name == to.pool);
         is_remembered
             && !node.has_verified_key()
-            && was.is_some_and(|was| was.cluster == to.cluster && was.pool == to.pool && was.name == to.name)
+            && was.is_some_and(|was| was.cluster == to.cluster && has_pool(was) && was.name == to.name)
     };
     let mut found = replaced.iter().filter_map(|id| state.nodes.get(id)).filter(is_former).map(|node| node.id.clone());
     found.next()
