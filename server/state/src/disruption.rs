@@ -89,6 +89,8 @@ pub enum Override {
     Forced,
     /// The work may bring back a control plane that is down.
     Repair,
+    /// The control plane is to be removed, and the maintenance of another one cannot continue until it is gone.
+    Blocking,
     /// The machine shows no sign of life, so cutting its power disrupts nothing more.
     Down,
     /// The machine is joining the cluster.
@@ -144,15 +146,17 @@ impl Rule {
 
     /// Returns the overrides that bypass the rule.
     pub const fn overrides(self) -> &'static [Override] {
-        use Override::{Down, Expired, Expiring, Forced, Install, Join, Now, Repair, Requested, Restore, Started};
+        use Override::{
+            Blocking, Down, Expired, Expiring, Forced, Install, Join, Now, Repair, Requested, Restore, Started,
+        };
         match self {
             Self::Restore => &[Down, Install, Restore],
             Self::DataChanged => &[Expired, Down, Install, Restore],
             Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
             Self::Concurrency => &[Now, Started, Down, Restore],
-            Self::Budget => &[Now, Started, Restore],
-            Self::Domain => &[Now, Started, Repair, Down, Restore],
+            Self::Budget => &[Now, Started, Blocking, Restore],
+            Self::Domain => &[Now, Started, Repair, Blocking, Down, Restore],
             Self::Exclusion => &[Down, Restore],
             Self::EtcdMember => &[Restore],
             Self::Quorum => &[Expired, Forced, Repair, Down, Restore],

@@ -8,9 +8,10 @@ use muster_cluster::claim;
 use super::Blocker;
 use crate::{
     ClusterId, NodeId, State,
+    maintenance::record::{Cycle, Step},
     message::{Message, msg},
     nodes::derive_phase::lost_membership,
-    record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node},
+    record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node, WatchedMember},
 };
 
 impl State {
@@ -75,6 +76,22 @@ impl State {
         of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
     }
 
+    /// Checks whether `node` is the only control plane that is down, and all others that are in maintenance
+    /// are drained and wait for it.
+    pub(crate) fn blocks_drained_peer(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+        let is_waiting = |peer: &Node| {
+            peer.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Drained)
+                && self.unhealthy_peer(cluster, peer, now_ms).is_some()
+        };
+        let is_active = |peer: &&Node| peer.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);
+        let mut peers = self.control_planes(&cluster.id).filter(is_active).peekable();
+        node.is_control_plane()
+            && peers.peek().is_some()
+            && peers.all(is_waiting)
+            && self.exclusive_job(&cluster.id).is_none()
+            && self.unhealthy_peer(cluster, node, now_ms).is_none()
+    }
+
     /// Recomputes the status of all nodes in a cluster after a job has started or ended on `node`.
     /// Does nothing unless `node` is a control-plane node and the job needs a lock.
     pub(crate) fn refresh_if_exclusive(&mut self, kind: JobKind, node: &NodeId) {
@@ -89,8 +106,13 @@ impl State {
     /// voter. The member need not be on one of Muster's nodes.
     fn unhealthy_etcd_member(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = self.member_of(node).map(|own| &own.member.id);
-        let members = &cluster.etcd.as_ref().filter(|view| view.is_current())?.members;
-        let member = &members.iter().find(|it| !it.counts_towards_quorum() && Some(&it.member.id) != own)?.member;
+        let view = cluster.etcd.as_ref()?;
+        let is_down = |it: &&WatchedMember| match view.is_current() {
+            true => !it.counts_towards_quorum(),
+            // While etcd does not answer, only an agent can show that a member runs.
+            false => self.control_planes(&cluster.id).all(|host| self.member_of(host) != Some(*it)),
+        };
+        let member = &view.members.iter().filter(|it| Some(&it.member.id) != own).find(is_down)?.member;
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
         Some(Blocker::Down(name, msg::etcd_member_unhealthy()))
     }

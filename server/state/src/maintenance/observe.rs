@@ -172,12 +172,12 @@ impl Cluster {
         }
     }
 
-    /// Checks whether all etcd members except the one named by `but` responded, in a cluster
+    /// Checks whether all etcd members except those named in `but` responded, in a cluster
     /// inspection that started at or after `from_ms`.
-    fn are_etcd_members_healthy(&self, from_ms: u64, but: Option<&str>) -> bool {
+    fn are_etcd_members_healthy(&self, from_ms: u64, but: &[String]) -> bool {
         let answer = |mut inspection: Inspection| {
             let had_members = !inspection.etcd.is_empty();
-            inspection.etcd.retain(|member| Some(member.name.as_str()) != but);
+            inspection.etcd.retain(|member| !but.contains(&member.name));
             (had_members && inspection.etcd.is_empty()) || inspection.etcd_problem().is_none()
         };
         self.inspection_since(from_ms).is_some_and(|inspection| self.spec.has_external_etcd() || answer(inspection))
@@ -188,7 +188,13 @@ impl State {
     /// Returns the drain, reboot, removal or patch that waits to begin on `node`, if any.
     pub(super) fn request_of(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Request> {
         if let Some(request) = &node.maintenance.request {
-            let overrides: &[Override] = if request.now { &[Override::Now] } else { &[Override::Requested] };
+            let overrides: &[Override] = if request.now {
+                &[Override::Now]
+            } else if request.purpose == Purpose::Remove && self.blocks_drained_peer(cluster, node, now_ms) {
+                &[Override::Requested, Override::Blocking]
+            } else {
+                &[Override::Requested]
+            };
             return Some(Request { purpose: request.purpose, overrides });
         }
         let is_idle = cluster.maintenance.running().is_none() && node.maintenance.cycle.is_none();
@@ -214,6 +220,10 @@ impl State {
         of_pool.filter(|node| node.is_left_behind(rollout)).fold(pool.max_failed, |left, _| left.saturating_sub(1))
     }
 
+    fn member_name(&self, node: &Node) -> String {
+        self.member_of(node).map_or_else(|| node.label(), |own| own.member.name.clone())
+    }
+
     /// Checks whether `node` is healthy again after its reboot.
     pub(super) fn is_back(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let Some(cycle) = node.maintenance.cycle.as_ref().filter(|it| it.step == Step::Returning) else { return false };
@@ -221,7 +231,12 @@ impl State {
         let is_ready = node.counts_as_ready()
             && record.sync_started_ms >= cycle.step_ms
             && !node.placement().is_some_and(|place| record.unavailable.contains(&place.name));
-        let is_well = || why_down(node).is_none() && cluster.are_etcd_members_healthy(cycle.step_ms, None);
+        let is_well = || {
+            // A removal waits for this node, so this node must not wait for the member that is to be removed.
+            let is_leaving = |it: &&Node| it.id != node.id && it.maintenance.removal.is_some();
+            let leaving = self.control_planes(&cluster.id).filter(is_leaving).map(|it| self.member_name(it));
+            why_down(node).is_none() && cluster.are_etcd_members_healthy(cycle.step_ms, &Vec::from_iter(leaving))
+        };
         // If the reboot has not restored the API, it must not hold up the repair of other nodes.
         let was_in_vain = || {
             cycle.purpose == Purpose::Reboot && cycle.step_ms + TRUSTED_MS <= now_ms && self.is_api_down(cluster, node)
@@ -237,10 +252,7 @@ impl State {
         let awaits_etcd = || {
             node.is_control_plane()
                 && job != Some(JobKind::UpdateKubelet)
-                && !cluster.are_etcd_members_healthy(
-                    cycle.step_ms.max(trusted_from_ms),
-                    Some(&self.member_of(node).map_or_else(|| node.label(), |own| own.member.name.clone())),
-                )
+                && !cluster.are_etcd_members_healthy(cycle.step_ms.max(trusted_from_ms), &[self.member_name(node)])
         };
         let progress = match cycle.step {
             Step::Draining if !self.may_evict(cluster, node, now_ms) => Progress::Pending,

@@ -242,6 +242,28 @@ fn dead_voter_is_removed_although_every_gate_is_closed() {
 }
 
 #[test]
+fn control_plane_whose_member_has_stopped_is_removed_at_any_step_of_a_peers_reboot() {
+    for step in [Step::Drained, Step::Returning] {
+        let mut model = Model::new();
+        model.fleet.world.done(ask(NodeAction::Reboot, &id(1)));
+        if step == Step::Drained {
+            model.fleet.begin_cycle(&id(1));
+        } else {
+            let reboot = model.run_until(Some(JobKind::Reboot)).unwrap();
+            model.execute(&reboot);
+        }
+        model.voters.insert("cp3".into(), false);
+        model.observe();
+        model.run();
+        assert_eq!(model.fleet.step(&id(1)), Some(step));
+        model.fleet.world.done(removal(&[3]));
+        model.run();
+        assert!(model.is_gone(3) && model.fleet.step(&id(1)).is_none(), "{step:?}: {:?}", model.fleet.waits());
+        assert_eq!((model.voter_names(), model.fleet.jobs(JobKind::Reboot)), (vec!["cp1", "cp2"], vec![id(1)]));
+    }
+}
+
+#[test]
 fn machine_that_shows_a_sign_of_life_cannot_be_confirmed_to_be_off() {
     let mut model = Model::new();
     model.assert_refused(removal_of_dead(3), "its agent is connected");

@@ -360,6 +360,13 @@ fn only_control_plane_with_valid_certificates_is_not_powered_off() {
 }
 
 #[test]
+fn last_control_plane_is_not_rebooted_after_an_aborted_restore_has_dropped_the_others() {
+    let drained = [Op::Snapshot, Op::Inject(1, Fault::FailingJob), Op::Reboot(1, Urgency::Normal), Op::Tick(5)];
+    let restore = |at| [Op::Inject(at, Fault::PoweredOff), Op::RestoreCluster(0)];
+    run(&[&drained[..], &restore(0), &restore(2), &[Op::Resume, Op::Tick(1)]].concat());
+}
+
+#[test]
 fn cycle_that_began_without_a_slot_gives_none_to_a_rollout() {
     let rotation = [Op::Snapshot, Op::RotateCa(Mode::Unspecified)];
     run(&[&rotation[..], &[Op::Tick(40), Op::Uncordon(WORKER + 1), Op::Settle]].concat());

@@ -292,3 +292,12 @@ fn control_plane_that_is_being_removed_does_not_block_a_compromised_rotation() {
         run(&[COMPROMISED, Op::Remove(at, Urgency::Now), Op::Settle]);
     }
 }
+
+#[test]
+fn isolated_control_plane_is_removed_while_a_drained_one_waits_for_it() {
+    let drained = [Op::Snapshot, Op::Inject(0, Fault::FailingJob), Op::Reboot(0, Urgency::Normal)];
+    let removal = [COMPROMISED, Op::Tick(4), Op::Remove(1, Urgency::Normal), Op::Heal, Op::Tick(9)];
+    for before in [&[][..], &[Op::SetDomains, Op::Settle]] {
+        run(&[before, &drained, &removal].concat());
+    }
+}

@@ -230,7 +230,12 @@ impl Model {
         let has_slot = self.has_room(at, |it| self.is_in_maintenance(it));
         let what = format!("the drain of {} ({purpose})", machine.name);
         let checks = [(Invariant::Concurrency, has_slot), (Invariant::Budget, fits), self.check_domain(at)];
-        self.check_start(&checks, waived, &what);
+        // The other control planes cannot end their maintenance while this one is a member that is down.
+        let is_awaited = purpose == Purpose::Remove
+            && machine.is_control_plane
+            && !machine.is_up()
+            && !(0..MACHINES).any(|it| self.is_busy_control_plane(it));
+        self.check_start(if is_awaited { &[] } else { &checks }, waived, &what);
         let memory = &mut self.memory.nodes[at];
         memory.awaits_work = true;
         // A removal drains again if its machine turns out to be running.

@@ -498,7 +498,10 @@ impl Model {
 
     fn heal(&mut self) {
         let nodes = &self.world.state.nodes;
-        self.machines.iter_mut().filter(|it| nodes.contains_key(&it.id)).for_each(|it| it.faults.clear());
+        for machine in &mut self.machines {
+            // Nobody powers on a machine that was removed, but Muster may provision it again.
+            machine.faults.retain(|fault| *fault == Fault::PoweredOff && !nodes.contains_key(&machine.id));
+        }
     }
 
     fn change_leader(&mut self) {
@@ -593,6 +596,11 @@ impl Model {
         let new = NewFleet { fleet: "new".into(), intermediates, keys, epoch: 2, wrapped, now_ms: self.world.now_ms };
         self.world.state = state.restore_as_new(new, |_, secret| Ok::<_, String>(secret.clone())).unwrap();
         self.world.attached.clear();
+        // Restoring the servers and approving the machines takes longer than a job or a restart.
+        for machine in &mut self.machines {
+            machine.downtime = 0;
+            machine.task.iter_mut().for_each(|task| task.ticks_left = 0);
+        }
         (self.accepted, self.batches) = (accepted, Batches::default());
         (self.memory.is_paused, self.memory.is_outdated) = (false, true);
         self.configure();
