@@ -25,8 +25,6 @@ const JOBS: [JobKind; 2] = [JobKind::UpdateControlPlanePki, JobKind::UpdateKubel
 const RETIRED_MAX: usize = 96;
 /// The attempts at a kubelet's update before the rollout stops. One fails if its server stops while signing.
 const KUBELET_ATTEMPTS: u32 = 3;
-/// The overrides for a node that has missed a pass. It may be cut off until it has the keys.
-pub(crate) const CATCH_UP: &[Override] = &[Override::Repair];
 
 impl Cluster {
     /// Returns the current pass of the unfinished rotation, if there is one.
@@ -124,6 +122,13 @@ impl Cluster {
 }
 
 impl Node {
+    /// Returns the overrides with which the node catches up on a pass. It may be cut off until it has the keys,
+    /// and its own maintenance cannot end then.
+    pub(crate) fn catch_up_overrides(&self) -> &'static [Override] {
+        let is_stuck = !self.counts_as_ready() && self.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);
+        if is_stuck { &[Override::Repair, Override::Blocking] } else { &[Override::Repair] }
+    }
+
     fn failed_job(&self, kind: JobKind) -> Option<&Job> {
         self.jobs.iter().rfind(|job| job.kind == kind).filter(|job| job.state == JobState::Failed)
     }
@@ -227,7 +232,7 @@ impl State {
             (JobInput::Maintenance(JobArgument::None), rollout.overrides())
         } else {
             require(self.missed_keys_job(node, self.now_ms) == Some(kind))?;
-            (JobInput::Task(JobArgument::None), CATCH_UP)
+            (JobInput::Task(JobArgument::None), node.catch_up_overrides())
         };
         let (permit, failures) =
             (self.permit(id, kind, overrides)?, node.failed_job(kind).map_or(0, |job| job.failures));

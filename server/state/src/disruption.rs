@@ -89,7 +89,7 @@ pub enum Override {
     Forced,
     /// The work may bring back a control plane that is down.
     Repair,
-    /// The control plane is to be removed, and the maintenance of another one cannot continue until it is gone.
+    /// Maintenance that has begun cannot end without this work, and the node is already down.
     Blocking,
     /// The machine shows no sign of life, so cutting its power disrupts nothing more.
     Down,
@@ -154,7 +154,7 @@ impl Rule {
             Self::DataChanged => &[Expired, Down, Install, Restore],
             Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
-            Self::Concurrency => &[Now, Started, Down, Restore],
+            Self::Concurrency => &[Now, Started, Blocking, Down, Restore],
             Self::Budget => &[Now, Started, Blocking, Restore],
             Self::Domain => &[Now, Started, Repair, Blocking, Down, Restore],
             Self::Exclusion => &[Down, Restore],

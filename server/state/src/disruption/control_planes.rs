@@ -64,9 +64,14 @@ impl State {
         let mut others = self.control_planes(&cluster.id).filter(|other| other.id != node.id);
         let etcd_joiner = cluster.lock(LockKind::EtcdJoin).holder;
         let joiner = etcd_joiner.map(|id| self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label));
+        // The peer's maintenance may wait for this member's removal, which takes no vote from etcd.
+        let removes_failed_member = node.maintenance.removal.is_some()
+            && cluster.etcd.as_ref().is_some_and(|view| view.is_current())
+            && self.member_of(node).is_some_and(|own| !own.counts_towards_quorum());
+        let is_awaited = |peer: &Node| !removes_failed_member || peer.maintenance.removal.is_some();
         let of_nodes = others.find_map(|other| match other.has_joined() {
             true => why_down_except(other, node.stopped_pods())
-                .or_else(|| other.why_not_back())
+                .or_else(|| other.why_not_back().filter(|_| is_awaited(other)))
                 // Its Pods still run, and etcd reports on no member once most of them are like this.
                 .or_else(|| self.has_expired(other, now_ms).then(msg::its_certificates_have_expired))
                 .map(|why| Blocker::Down(other.label(), why)),
@@ -80,7 +85,7 @@ impl State {
     /// are drained and wait for it.
     pub(crate) fn blocks_drained_peer(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let is_waiting = |peer: &Node| {
-            peer.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Drained)
+            peer.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Drained || cycle.is_at_work())
                 && self.unhealthy_peer(cluster, peer, now_ms).is_some()
         };
         let is_active = |peer: &&Node| peer.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);

@@ -6,7 +6,6 @@ use super::{
 };
 use crate::{
     State,
-    ca_rotation::CATCH_UP,
     record::{Cluster, Node},
 };
 
@@ -25,9 +24,10 @@ impl State {
     /// Returns the most urgent job that `node` needs outside the rollout, and that has no backoff to wait for.
     pub(super) fn task(&self, node: &Node, now_ms: u64) -> Option<Task> {
         let due = |pass, overrides, deadline_ms| Task { pass, overrides, deadline_ms };
+        let catch_up = |kind| due(Pass::new(Nodes::All, kind), node.catch_up_overrides().to_vec(), 0);
         let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
         (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
-            .or_else(|| Some(due(Pass::new(Nodes::All, self.missed_keys_job(node, now_ms)?), CATCH_UP.to_vec(), 0)))
+            .or_else(|| self.missed_keys_job(node, now_ms).map(catch_up))
             .or_else(|| self.is_kubelet_repair_due(node, now_ms).then(|| due(KUBELET_REPAIR, Vec::new(), 0)))
             .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))
             .or_else(|| self.is_import_due(node, now_ms).then(|| due(IMAGE_IMPORT, Vec::new(), u64::MAX)))

@@ -171,7 +171,8 @@ impl Model {
                 member,
                 &it.disk.trust,
             );
-            Some(format!("\n{} {work:?} {:?} {files:?} {}: {}", it.name, it.faults, node.phase, node.message))
+            let status = state.removal_wait(node).map_or_else(|| node.message.to_string(), |why| why.to_string());
+            Some(format!("\n{} {work:?} {:?} {files:?} {}: {status}", it.name, it.faults, node.phase))
         };
         let machines: String = self.machines.iter().enumerate().filter_map(machine).collect();
         let event = |it: &muster_state::record::Event| {
@@ -589,6 +590,13 @@ fn late_move_of_a_former_leader_drains_no_control_plane_while_another_restarts()
 #[test]
 fn ca_that_is_lost_before_a_join_ends_is_repaired() {
     run(&[Op::Snapshot, Op::NetworkBoot(0), Op::RemoveMember(0), Op::Tick(1), Op::Wipe(0), Op::Tick(9), Op::LoseCa(0)]);
+}
+
+#[test]
+fn skipped_worker_moves_when_the_file_is_applied_again() {
+    let stalled = [Op::Move(WORKER), Op::Pause, Op::Skip(WORKER)];
+    let model = run(&stalled).recover();
+    assert_eq!(model.node(WORKER).unwrap().placement().unwrap().pool, OTHER_POOL, "{}", model.describe());
 }
 
 /// Returns histories that concentrate on keys, snapshots and restores.

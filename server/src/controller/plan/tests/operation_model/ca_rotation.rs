@@ -301,3 +301,16 @@ fn isolated_control_plane_is_removed_while_a_drained_one_waits_for_it() {
         run(&[before, &drained, &removal].concat());
     }
 }
+
+#[test]
+fn isolated_control_plane_is_removed_while_the_retry_of_another_ones_patch_waits_for_it() {
+    let failed = [Op::Snapshot, Op::Inject(0, Fault::FailingJob), Op::Patch(0, Urgency::Now), Op::Tick(5)];
+    run(&[&failed[..], &[COMPROMISED, Op::Remove(1, Urgency::Normal), Op::Settle]].concat());
+}
+
+#[test]
+fn workers_that_have_missed_a_rotation_do_not_wait_for_each_others_maintenance() {
+    let fail = |at| [Op::Inject(at, Fault::FailingJob), Op::Reboot(at, Urgency::Now), Op::Tick(8)];
+    let model = run(&[&fail(WORKER)[..], &fail(WORKER + 2), &[COMPROMISED, Op::Settle]].concat()).recover();
+    assert!(model.with_first_ca().is_empty(), "{}", model.describe());
+}

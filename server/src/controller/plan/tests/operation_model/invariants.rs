@@ -277,6 +277,7 @@ impl Model {
     fn waived_for(&self, at: usize, kind: JobKind) -> Vec<Invariant> {
         use Invariant::{DataChanged, Drains, Pause, Quorum, Restore, Window};
         let (memory, certificates) = (&self.memory.nodes[at], self.machines[at].disk.certificates);
+        let has_cycle = |node: &Node| node.maintenance.cycle.is_some();
         let is_out_of_service = self.is_cordoned(at) || memory.is_leaving;
         match kind {
             JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
@@ -287,7 +288,10 @@ impl Model {
                 [waived_by(Some(Urgency::Now)), &[Quorum, Drains]].concat()
             }
             // A node that has missed a pass may be down until it has the keys.
-            _ if kind.updates_pki() && self.cluster().rolling_rotation().is_none() => vec![Window, Quorum, Drains],
+            _ if kind.updates_pki() && self.cluster().rolling_rotation().is_none() => {
+                let holds_slot = !self.machines[at].is_ready() && self.node(at).is_some_and(has_cycle);
+                [Window, Quorum, Drains].into_iter().chain(holds_slot.then_some(Invariant::Concurrency)).collect()
+            }
             JobKind::RenewCertificates => match (certificates, memory.renewal) {
                 (Certificates::Expired, _) => vec![DataChanged, Pause, Window, Quorum, Drains],
                 (_, Some(Urgency::Now)) => vec![Pause, Window, Quorum],

@@ -40,6 +40,8 @@ impl Model {
         let has_failure = self.world.state.nodes.values().any(|node| node.maintenance.failure.is_some());
         let is_healthy = self.has_quorum() && self.members().all(|it| it.has(&file) && it.is_up() && !it.disk.has_left);
         let is_blocked = is_upgrading
+            // A skip lasts until the rollout ends, whatever file is applied.
+            || self.memory.nodes.iter().any(|it| it.is_skipped)
             || self.cluster().pki.rotation.is_some()
             || (has_failure && self.cluster().maintenance.running().is_none())
             || self.cluster().is_restoring();
