@@ -22,14 +22,26 @@ pub enum Availability {
     Unknown,
     /// The node is not Ready, or stays cordoned until a user acts.
     Unavailable,
-    /// The node is in a maintenance cycle, or has a disruptive job.
+    /// The node has a disruptive job without a drain, so it may still serve workloads.
+    Busy,
+    /// The node is in a maintenance cycle, is switched off, or is unavailable and has a disruptive job.
     InMaintenance,
 }
 
 impl Availability {
     /// Checks whether the node uses a unit of its pool's budget.
     pub const fn is_down(self) -> bool {
-        matches!(self, Self::Unknown | Self::Unavailable | Self::InMaintenance)
+        matches!(self, Self::Unknown | Self::Unavailable) || self.holds_slot()
+    }
+
+    /// Checks whether a drain would take no more capacity from the node's pool.
+    const fn is_known_down(self) -> bool {
+        matches!(self, Self::Unavailable | Self::InMaintenance)
+    }
+
+    /// Checks whether the node counts as in maintenance for [`Rule::Concurrency`] and [`Rule::Domain`].
+    pub const fn holds_slot(self) -> bool {
+        matches!(self, Self::Busy | Self::InMaintenance)
     }
 }
 
@@ -38,7 +50,7 @@ impl Availability {
 pub struct PoolUsage {
     /// The pool's `maxUnavailable`.
     pub budget: u32,
-    /// The nodes that are [`Availability::InMaintenance`].
+    /// The nodes for which [`Availability::holds_slot`] is true.
     pub in_maintenance: u32,
     /// The nodes that are down, including those in maintenance.
     pub down: u32,
@@ -47,24 +59,23 @@ pub struct PoolUsage {
 impl PoolUsage {
     /// Counts one node.
     pub fn add(&mut self, node: Availability) {
-        self.in_maintenance += u32::from(node == Availability::InMaintenance);
+        self.in_maintenance += u32::from(node.holds_slot());
         self.down += u32::from(node.is_down());
     }
 
     /// Records that a node which was already counted as `node` enters maintenance.
     pub fn occupy(&mut self, node: Availability) {
-        self.in_maintenance += u32::from(node != Availability::InMaintenance);
+        self.in_maintenance += u32::from(!node.holds_slot());
         self.down += u32::from(!node.is_down());
     }
 
     /// Checks whether starting maintenance on a worker that counts as `node` would violate `rule`.
     pub fn violates(self, rule: Rule, node: Availability) -> bool {
-        let is_known_down = node.is_down() && node != Availability::Unknown;
         let others_down = self.down.saturating_sub(u32::from(node.is_down()));
         // The node's own maintenance may have begun without a free slot, as with `--now` or an uncordon.
-        let others_in_maintenance = self.in_maintenance.saturating_sub(u32::from(node == Availability::InMaintenance));
+        let others_in_maintenance = self.in_maintenance.saturating_sub(u32::from(node.holds_slot()));
         (rule == Rule::Concurrency && others_in_maintenance >= self.budget)
-            || (rule == Rule::Budget && others_down >= self.budget && !is_known_down)
+            || (rule == Rule::Budget && others_down >= self.budget && !node.is_known_down())
     }
 }
 
@@ -86,7 +97,7 @@ impl Cluster {
         // The Node may have become Ready since the last sync listed it.
         let is_listed = node.placement().is_some_and(|place| record.unavailable.contains(&place.name));
         let ready_ms = node.api.as_ref().filter(|it| it.node.as_ref().is_some_and(|it| it.ready)).map(|it| it.at_ms);
-        if own.cycle.as_ref().is_some_and(Cycle::is_active) || (has_job && !is_skipped) || node.is_switched_off() {
+        let without_job = if own.cycle.as_ref().is_some_and(Cycle::is_active) || node.is_switched_off() {
             Availability::InMaintenance
         } else if is_skipped {
             Availability::Skipped
@@ -96,6 +107,13 @@ impl Cluster {
             if ready_ms.is_some() { Availability::Unknown } else { Availability::Unavailable }
         } else {
             Availability::Available
+        };
+        if !has_job || is_skipped {
+            without_job
+        } else if without_job.is_known_down() {
+            Availability::InMaintenance
+        } else {
+            Availability::Busy
         }
     }
 }
@@ -117,8 +135,7 @@ impl State {
     /// Checks [`Rule::Domain`].
     pub(super) fn other_busy_domain(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = Some(cluster.domain_of(node)).filter(|domain| *domain != Domain::Cluster)?;
-        let is_busy =
-            |it: &&Node| cluster.domain_of(it) != own && cluster.availability(it) == Availability::InMaintenance;
+        let is_busy = |it: &&Node| cluster.domain_of(it) != own && cluster.availability(it).holds_slot();
         let (other, key) = (self.nodes_of(&cluster.id).find(is_busy)?, &cluster.spec.maintenance_domain);
         Some(Blocker::Waiting(match cluster.domain_of(other) {
             Domain::Label(value) => msg::domain_in_maintenance(&other.label(), &key, &value),

@@ -18,7 +18,7 @@ use super::{
     record::{Purpose, Step},
 };
 use crate::{
-    disruption::{Availability, Disruption, Override, Rule, rules},
+    disruption::{Disruption, Override, Rule, rules},
     record::JobKind,
 };
 
@@ -110,7 +110,7 @@ impl<'a> Planner<'a> {
         for machine in &view.machines {
             canaries[machine.pool] = canaries[machine.pool].max(Canary::of(machine));
         }
-        let busy = view.machines.iter().filter(|it| it.availability == Availability::InMaintenance);
+        let busy = view.machines.iter().filter(|it| it.availability.holds_slot());
         Self {
             view,
             busy_domains: busy.map(|it| it.domain).collect(),

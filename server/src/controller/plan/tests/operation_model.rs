@@ -466,6 +466,41 @@ fn worker_that_only_seems_to_be_down_needs_room_in_the_budget() {
 }
 
 #[test]
+fn worker_with_a_job_that_needs_no_drain_needs_room_in_the_budget() {
+    let stalled = [Op::UpgradeAgents(WORKER), Op::Tick(1), Op::Inject(WORKER, Fault::Disconnected)];
+    let drain = [Op::Inject(WORKER + 2, Fault::NotReady), Op::Drain(WORKER, Urgency::Normal), Op::Tick(9)];
+    let model = run(&[&stalled[..], &drain].concat());
+    assert_eq!(model.work_of(WORKER), ["requested drain", "upgrade-agent"], "{}", model.describe());
+}
+
+#[test]
+fn restore_onto_the_disk_of_an_old_member_continues_once_the_user_has_erased_it() {
+    let off = [Op::Inject(0, Fault::PoweredOff), Op::Inject(2, Fault::PoweredOff)];
+    let model = run(&[&[Op::Snapshot, Op::NetworkBoot(1)][..], &off, &[Op::RestoreCluster(0), Op::Settle]].concat());
+    assert!(model.cluster().is_restoring() && model.machines[1].disk.has_joined, "{}", model.describe());
+}
+
+#[test]
+fn cluster_is_restored_if_the_certificates_of_a_stopped_control_plane_expire_before_its_member_is_removed() {
+    let mut model = Model::after(&[Op::Snapshot, Op::Remove(2, Urgency::Normal), Op::Settle]);
+    model.run_op(Op::Remove(1, Urgency::Normal));
+    assert!((0..100).any(|_| {
+        model.tick();
+        model.machines[1].disk.has_left
+    }));
+    model.run_ops(&[Op::Age(Some(1), Certificates::Expired), Op::Settle]);
+    assert!(!model.has_quorum(), "{}", model.describe());
+    model.recover().assert_no_violation();
+}
+
+#[test]
+fn only_voter_is_not_removed_after_the_user_has_removed_the_other_member() {
+    let two = [Op::Snapshot, Op::Remove(1, Urgency::Normal), Op::Settle];
+    let model = run(&[&two[..], &[Op::Remove(0, Urgency::Normal), Op::RemoveMember(2), Op::Settle]].concat());
+    assert!(model.machines[0].has_api_server() && model.world.etcd.len() == 1, "{}", model.describe());
+}
+
+#[test]
 fn restore_prefers_a_running_control_plane_to_one_that_is_being_installed() {
     let model = run(&[Op::Snapshot, Op::NetworkBoot(0), Op::RestoreCluster(0)]);
     assert_ne!(model.cluster().restore.as_ref().unwrap().node, model.machines[0].id);

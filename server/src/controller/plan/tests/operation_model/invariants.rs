@@ -231,9 +231,14 @@ impl Model {
         let what = format!("the drain of {} ({purpose})", machine.name);
         let checks = [(Invariant::Concurrency, has_slot), (Invariant::Budget, fits), self.check_domain(at)];
         // The other control planes cannot end their maintenance while this one is a member that is down.
+        let is_waiting = |it: usize| {
+            let step = self.node(it).and_then(|node| node.maintenance.cycle.as_ref()).map(|cycle| cycle.step);
+            self.machines[it].is_control_plane && matches!(step, Some(Step::Drained | Step::Working | Step::Returning))
+        };
         let is_awaited = purpose == Purpose::Remove
             && machine.is_control_plane
             && !machine.is_up()
+            && (0..MACHINES).any(is_waiting)
             && !(0..MACHINES).any(|it| self.is_busy_control_plane(it));
         self.check_start(if is_awaited { &[] } else { &checks }, waived, &what);
         let memory = &mut self.memory.nodes[at];

@@ -70,7 +70,8 @@ impl Model {
         self.require(self.is_idle(), Invariant::Liveness, "work that never ends");
     }
 
-    /// Returns what the status asks a user to do. Nothing here cancels work, which would hide a deadlock.
+    /// Returns what the status asks a user to do. Cancelling work would hide a deadlock, so this cancels only
+    /// a removal that the user has made impossible.
     fn advice(&self) -> Vec<Op> {
         let cluster = self.cluster();
         let holds_joins = cluster.restore.as_ref().is_some_and(|it| it.holds_joins);
@@ -93,6 +94,8 @@ impl Model {
                 (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
             ]);
             let state = &self.world.state;
+            let is_only_voter = state.removal_wait(node).is_some_and(|why| why.to_string().contains("only voter"));
+            all.push((is_only_voter && self.has_control_plane_without_member(), Op::Uncordon(at)));
             for operation in state.pending_operations(node).filter(|it| it.kind.job().is_some()) {
                 let has_failed = state.target_status(operation, node).is_some_and(|(_, has_failed)| has_failed);
                 all.push((has_failed, Op::RetryOperation(operation.number)));
@@ -109,13 +112,18 @@ impl Model {
     fn unblock_cluster(&mut self) {
         let (state, cluster) = (&self.world.state, self.cluster());
         let progress = state.restore_progress(cluster, self.world.now_ms);
-        let is_lost = |it: &&EtcdMember| !self.members().any(|host| host.disk.member.as_ref() == Some(&it.id));
+        // Muster renews no certificates on a control plane that a removal has stopped.
+        let can_return = |host: &&Machine| !(host.disk.has_left && host.disk.certificates == Certificates::Expired);
+        let is_lost =
+            |it: &&EtcdMember| !self.members().filter(can_return).any(|host| host.disk.member.as_ref() == Some(&it.id));
         let has_lost_quorum = 2 * self.world.etcd.iter().filter(is_lost).count() >= self.world.etcd.len();
         let waits_for_file = state.nodes_ahead(cluster).next().is_some()
             || state.nodes.values().any(asks_for_file)
             || (cluster.maintenance.running().is_none() && state.why_control_planes_wait(cluster).is_some());
         if let Some((restore, RestoreProgress::Blocked(_))) = cluster.restore.as_ref().zip(progress) {
             let snapshot = restore.target.snapshot;
+            let is_full = |it: &Machine| it.id == restore.node && it.runs_from_memory && it.disk.has_joined;
+            self.machines.iter().position(is_full).into_iter().for_each(|at| self.empty_disk(at));
             let forgotten = (0..MACHINES).filter(|at| self.node(*at).is_none());
             self.run_ops(&forgotten.map(|at| Op::Inject(at, Fault::PoweredOff)).collect::<Vec<Op>>());
             self.restore_cluster(snapshot);
@@ -126,6 +134,23 @@ impl Model {
             // The manual asks for the newest file. A rejection names the keys that it must still list.
             files.any(|file| self.apply(&file).map_err(|why| self.last_refusal = why).is_ok());
         }
+    }
+
+    /// Asks Muster to wipe the disk of machine `at`, and erases it by hand if the refusal says so.
+    fn empty_disk(&mut self, at: usize) {
+        self.last_refusal.clear();
+        self.run_op(Op::Wipe(at));
+        if self.last_refusal.contains("erase the disk yourself") {
+            self.machines[at].disk = Disk::default();
+        }
+    }
+
+    /// Checks whether the user has removed the etcd member of a control plane that is to stay.
+    fn has_control_plane_without_member(&self) -> bool {
+        (0..MACHINES).any(|at| {
+            let stays = self.node(at).is_some_and(|node| node.maintenance.removal.is_none());
+            stays && self.machines[at].has_api_server() && !self.is_etcd_member(at)
+        })
     }
 
     /// Returns the newest file, with the other keys of the API servers listed after its own.

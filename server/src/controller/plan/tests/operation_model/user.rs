@@ -312,7 +312,7 @@ impl Model {
 
     fn consent_to_wipe(&mut self, at: usize) {
         let (node, facts_revision) = (self.machines[at].id.clone(), self.node(at).map_or(0, |it| it.facts_revision));
-        self.propose(WipeDisk { node, disks: [DISK.into()].into(), facts_revision });
+        self.request(WipeDisk { node, disks: [DISK.into()].into(), facts_revision }, |_| ());
     }
 
     fn move_worker(&mut self, at: usize) {
