@@ -348,6 +348,14 @@ fn machine_that_is_confirmed_to_be_off_is_not_powered_on_before_the_restored_etc
 }
 
 #[test]
+fn control_plane_that_returns_after_one_restore_does_not_disturb_the_next() {
+    let restore = [Op::Snapshot, Op::Inject(2, Fault::PoweredOff), Op::RestoreCluster(0), Op::Settle];
+    let returned = [Op::Power(2, PowerAction::Cycle, Urgency::Normal), Op::Settle];
+    let model = run(&[&restore[..], &returned, &[Op::RestoreCluster(0), Op::Settle]].concat());
+    assert!(!model.machines[2].is_off() && model.has_quorum(), "{}", model.describe());
+}
+
+#[test]
 fn restore_continues_if_an_unfenced_machine_has_lost_its_power_again() {
     let power = |action| Op::Power(0, action, Urgency::Normal);
     let unfenced = [Op::Snapshot, power(PowerAction::Fence), Op::Tick(3), power(PowerAction::Unfence), Op::Tick(2)];

@@ -144,7 +144,14 @@ impl Model {
     /// Connects or disconnects the agent of machine `at`, and reports what has changed on it.
     pub(super) fn report(&mut self, at: usize) {
         let (id, is_connected) = (self.machines[at].id.clone(), self.machines[at].is_connected());
-        let Some(node) = self.node(at) else { return };
+        let Some(node) = self.node(at) else {
+            // Its agent stops the old control plane, and moves the data aside (docs/clusters/restore-etcd.md).
+            let machine = &mut self.machines[at];
+            if is_connected && machine.is_member() && machine.disk.is_superseded {
+                machine.disk = Disk::default();
+            }
+            return;
+        };
         if !is_connected {
             let stream = node.attached.unwrap_or(STREAM);
             if self.world.attached.remove(&id) {
@@ -319,6 +326,7 @@ impl Model {
     fn restore(&mut self, at: usize) {
         let target = self.cluster().restore.as_ref().unwrap().target.clone();
         self.check_restore(at, target.id, target.revision);
+        self.machines.iter_mut().for_each(|it| it.disk.is_superseded = it.disk.member.is_some());
         let snapshot = self.cluster().snapshots.kept.iter().find(|it| it.number == target.snapshot).unwrap();
         let (data, Disk { content, applied, api_server_version, .. }) = self.snapshots[&snapshot.key.id].clone();
         (self.data, self.world.etcd) = (data, Vec::new());

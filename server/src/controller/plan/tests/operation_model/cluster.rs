@@ -136,6 +136,8 @@ pub(super) struct Disk {
     pub(super) has_joined: bool,
     /// Whether a removal has stopped its API server.
     pub(super) has_left: bool,
+    /// Whether a restored etcd has started without it.
+    pub(super) is_superseded: bool,
     /// The ID of the etcd member whose data it holds.
     pub(super) member: Option<String>,
     pub(super) content: ClusterFile,
