@@ -26,7 +26,8 @@ messages! {
     etcd_removal_in_progress(member) = "member {member} is being removed; wait until that has finished";
     etcd_removal_requested(member, reason) = "removal of {member} was requested by a user: {reason}";
     etcd_member_unknown(id) = "etcd has no member {id}";
-    etcd_only_voter(member) = "{member} is etcd's only voter: removing it would destroy the cluster's data";
+    etcd_only_voter(member) =
+        "{member} is etcd's only voter: removing it would destroy the cluster's data; join another control plane first";
     etcd_has_no_quorum(healthy, voters) =
         "only {healthy} of {voters} voters are healthy, so etcd can't change its members; bring members back, or \
          restore etcd from a snapshot";

@@ -81,7 +81,10 @@ impl State {
         }
         if let Some((own, view)) = self.own_member(cluster, node)?.zip(cluster.etcd.as_ref()) {
             let id = &own.member.id;
-            check_removal(&view.members, id).map_err(|why| msg::detail(&arithmetic(&view.members, id), &why))?;
+            check_removal(&view.members, id).map_err(|why| {
+                let why = msg::detail(&arithmetic(&view.members, id), &why);
+                if removal.is_final { why } else { msg::wait_or_cancel_removal(&why, &node.label()) }
+            })?;
         }
         let Some(replacement) = removal.replacement.as_ref().filter(|_| !removal.is_final) else { return Ok(()) };
         let Some(machine) = self.nodes.get(&replacement.node) else { return Err(msg::replacement_gone(&node.label())) };

@@ -11,6 +11,7 @@ messages! {
     replacement_cancelled() = "the replacement was cancelled";
     node_is_being_removed() = "the node is being removed";
     removal_is_final() = "its removal can no longer be cancelled; the machine can join again afterwards";
+    wait_or_cancel_removal(why, node) = "{why}, or cancel the removal with `muster node uncordon {node}`";
     removal_excludes_action() = "it is being removed; to cancel the removal, run `muster node uncordon`";
     removing_member_of(member, node) = "removing etcd member {member} of {node}";
     member_removal_retried(member) = "etcd member {member} was not removed; Muster will retry (see `muster events`)";

@@ -506,6 +506,19 @@ fn only_voter_is_not_removed_after_the_user_has_removed_the_other_member() {
     let two = [Op::Snapshot, Op::Remove(1, Urgency::Normal), Op::Settle];
     let model = run(&[&two[..], &[Op::Remove(0, Urgency::Normal), Op::RemoveMember(2), Op::Settle]].concat());
     assert!(model.machines[0].has_api_server() && model.world.etcd.len() == 1, "{}", model.describe());
+    let wait = model.world.state.removal_wait(model.node(0).unwrap()).unwrap().to_string();
+    assert!(
+        wait.contains("join another control plane first, or cancel the removal with `muster node uncordon"),
+        "{wait}"
+    );
+}
+
+#[test]
+fn removal_of_the_only_voter_continues_once_another_control_plane_has_joined() {
+    let two = [Op::Snapshot, Op::Remove(1, Urgency::Normal), Op::Settle];
+    let stuck = [Op::Remove(0, Urgency::Normal), Op::RemoveMember(2), Op::Settle];
+    let model = run(&[&two[..], &stuck, &[Op::Remove(2, Urgency::Normal), Op::Join(1), Op::Settle]].concat());
+    assert!(model.node(0).is_none() && model.is_etcd_member(1), "{}", model.describe());
 }
 
 #[test]

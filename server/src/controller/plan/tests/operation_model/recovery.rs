@@ -94,8 +94,9 @@ impl Model {
                 (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
             ]);
             let state = &self.world.state;
-            let is_only_voter = state.removal_wait(node).is_some_and(|why| why.to_string().contains("only voter"));
-            all.push((is_only_voter && self.has_control_plane_without_member(), Op::Uncordon(at)));
+            let wait = state.removal_wait(node).map(|why| why.to_string()).unwrap_or_default();
+            let offers_cancellation = wait.contains("only voter") && wait.contains("muster node uncordon");
+            all.push((offers_cancellation && self.has_control_plane_without_member(), Op::Uncordon(at)));
             for operation in state.pending_operations(node).filter(|it| it.kind.job().is_some()) {
                 let has_failed = state.target_status(operation, node).is_some_and(|(_, has_failed)| has_failed);
                 all.push((has_failed, Op::RetryOperation(operation.number)));
