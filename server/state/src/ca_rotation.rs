@@ -125,8 +125,7 @@ impl Node {
     /// Returns the overrides with which the node catches up on a pass. It may be cut off until it has the keys,
     /// and its own maintenance cannot end then.
     pub(crate) fn catch_up_overrides(&self) -> &'static [Override] {
-        let is_stuck = !self.counts_as_ready() && self.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);
-        if is_stuck { &[Override::Repair, Override::Blocking] } else { &[Override::Repair] }
+        if self.is_down_in_maintenance() { &[Override::Repair, Override::Blocking] } else { &[Override::Repair] }
     }
 
     fn failed_job(&self, kind: JobKind) -> Option<&Job> {

@@ -131,6 +131,11 @@ impl Node {
         Some(if is_removed { msg::node_is_being_removed() } else { msg::maintenance_unfinished(&cycle.purpose) })
     }
 
+    /// Checks whether the node is in a maintenance cycle and is not Ready. Work on it takes no more capacity.
+    pub(crate) fn is_down_in_maintenance(&self) -> bool {
+        !self.counts_as_ready() && self.maintenance.cycle.as_ref().is_some_and(Cycle::is_active)
+    }
+
     /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.
     pub fn why_unable(&self) -> Option<Message> {
         if !self.has_joined() {

@@ -13,7 +13,7 @@ messages! {
     operation_has_no_failure() = "has no failed step";
     retry_on_control_plane() = "a retry would repeat work on a control plane";
     target_gone() = "its record was dropped before the work had finished";
-    target_withdrawn() = "an uncordon, another request or a restore ended the work before it had finished";
+    target_withdrawn() = "an uncordon, a removal, another request or a restore ended the work before it had finished";
     target_job_running(kind) = "{kind} is running";
     target_in_maintenance() = "its other maintenance must finish first";
     agents_to_version(count, version) = "upgrade to agent {version}, nodes: {count}";

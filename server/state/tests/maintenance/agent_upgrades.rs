@@ -93,6 +93,16 @@ fn release_is_kept_only_while_it_is_the_last_or_an_upgrade_needs_it() {
 }
 
 #[test]
+fn agent_is_not_upgraded_while_its_node_waits_to_be_removed() {
+    let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
+    fleet.world.done(UpgradeAgents { nodes: [id(4)].into(), version: "0.2.0".into() });
+    fleet.world.done(StartRemoval { nodes: [id(4)].into(), ..Default::default() });
+    assert_eq!((fleet.planned_jobs(JobKind::UpgradeAgent), fleet.step(&id(4))), (vec![], None));
+    fleet.world.done(ask(NodeAction::Uncordon, &id(4)));
+    fleet.run_to(&id(4), JobKind::UpgradeAgent);
+}
+
+#[test]
 fn removal_names_the_upgrade_for_which_an_agent_has_disconnected() {
     let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
     fleet.world.done(upgrade_agents("0.2.0"));

@@ -1,5 +1,6 @@
 //! Tests of an operation that runs one job on each node.
 
+use muster_cluster::facts::{Finding, KUBELET_DOWN};
 use muster_state::operation::Kind;
 
 use super::*;
@@ -75,4 +76,19 @@ fn urgent_or_failed_kubelet_restart_does_not_affect_other_requests() {
     fleet.end(&jobs[0], failed("no cgroups"));
     fleet.world.done(MaintainNodes { now: true, ..restart(&[1]) });
     assert_eq!(fleet.restarts()[0].node, id(1));
+}
+
+#[test]
+fn kubelet_of_a_worker_that_is_down_after_a_failed_reboot_restarts_although_another_one_uses_the_budget() {
+    let mut fleet = Fleet::new();
+    fleet.world.done(MaintainNodes { action: NodeAction::Reboot, now: true, ..restart(&[4, 5]) });
+    fleet.run_to(&id(4), JobKind::Reboot);
+    let reboots = fleet.planned_jobs(JobKind::Reboot);
+    assert_eq!(reboots.len(), 2);
+    reboots.iter().for_each(|job| fleet.end(job, failed("the kubelet did not start")));
+    fleet.world.done(restart(&[4]));
+    assert_eq!(fleet.restarts(), [], "a Ready node may still serve workloads");
+    let finding = Finding::warning(KUBELET_DOWN, "the kubelet is not running", "start it");
+    fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
+    assert_eq!(fleet.restarts()[0].node, id(4));
 }

@@ -655,6 +655,16 @@ fn skipped_worker_moves_when_the_file_is_applied_again() {
     assert_eq!(model.node(WORKER).unwrap().placement().unwrap().pool, OTHER_POOL, "{}", model.describe());
 }
 
+#[test]
+fn workers_that_are_down_after_failed_reboots_do_not_block_each_others_kubelet_restart_or_agent_upgrade() {
+    let fail = |at| [Op::Inject(at, Fault::FailingJob), Op::Reboot(at, Urgency::Now)];
+    let down = [Op::Tick(8), Op::Inject(WORKER, Fault::NotReady), Op::Inject(WORKER + 1, Fault::NotReady), Op::Tick(3)];
+    let requests = [Op::RestartKubelet(WORKER, Urgency::Normal), Op::UpgradeAgents(WORKER), Op::Settle];
+    let model = run(&[&fail(WORKER)[..], &fail(WORKER + 1), &down, &requests].concat());
+    let open = model.world.state.open_operations(&model.world.cluster);
+    assert_eq!(open.filter(|it| it.kind.job().is_some()).count(), 0, "{}", model.describe());
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);

@@ -280,22 +280,23 @@ impl Model {
 
     /// Returns the invariants that do not apply to a job of this kind on machine `at`.
     fn waived_for(&self, at: usize, kind: JobKind) -> Vec<Invariant> {
-        use Invariant::{DataChanged, Drains, Pause, Quorum, Restore, Window};
+        use Invariant::{Concurrency, DataChanged, Domain, Drains, Pause, Quorum, Restore, Window};
         let (memory, certificates) = (&self.memory.nodes[at], self.machines[at].disk.certificates);
         let has_cycle = |node: &Node| node.maintenance.cycle.is_some();
+        let is_stuck = !self.machines[at].is_ready() && self.node(at).is_some_and(has_cycle);
+        let for_stuck: &[Invariant] = if is_stuck { &[Concurrency, Domain] } else { &[] };
         let is_out_of_service = self.is_cordoned(at) || memory.is_leaving;
         match kind {
             JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
-            JobKind::RestartKubelet => waived_by(memory.kubelet_restart).to_vec(),
+            JobKind::RestartKubelet => [waived_by(memory.kubelet_restart), for_stuck].concat(),
             JobKind::JoinEtcd => vec![Pause, Window],
-            JobKind::UpgradeAgent => vec![Window],
+            JobKind::UpgradeAgent => [&[Window], for_stuck].concat(),
             _ if kind.updates_pki() && self.memory.rotation.is_compromised => {
                 [waived_by(Some(Urgency::Now)), &[Quorum, Drains]].concat()
             }
             // A node that has missed a pass may be down until it has the keys.
             _ if kind.updates_pki() && self.cluster().rolling_rotation().is_none() => {
-                let holds_slot = !self.machines[at].is_ready() && self.node(at).is_some_and(has_cycle);
-                [Window, Quorum, Drains].into_iter().chain(holds_slot.then_some(Invariant::Concurrency)).collect()
+                [&[Window, Quorum, Drains], for_stuck].concat()
             }
             JobKind::RenewCertificates => match (certificates, memory.renewal) {
                 (Certificates::Expired, _) => vec![DataChanged, Pause, Window, Quorum, Drains],
