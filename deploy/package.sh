@@ -10,16 +10,14 @@ Build static binaries for this host and package them as deb, rpm, container imag
 with a CycloneDX bill of materials and SHA256SUMS. Requires Debian or Ubuntu, rpmbuild, jq, cpio and git.
 
   --out DIR            Write to DIR (default: target/packages)
-  --release            Build for x86_64 and aarch64, add the OS image and the apt and dnf repositories,
-                       and sign everything. Requires root on x86_64; see docs/development/releasing.md
+  --release            Build for x86_64 and aarch64, and add the OS image. deploy/sign.sh signs the result.
+                       Requires root on x86_64; see docs/development/releasing.md
   --from-binaries DIR  Build nothing: package DIR/muster and DIR/muster-agent, for example from
                        target/debug, as two uncompressed debs for testing. Takes seconds, works
                        offline, and requires only dpkg-deb, cpio and strip
 
 Environment, required with --release:
   MUSTER_RELEASE_KEYS  The minisign public keys that the agent trusts for its updates, separated by spaces
-  MUSTER_MINISIGN_KEY  The file with the secret key of one of them. It signs the agents and the checksums
-  MUSTER_OPENPGP_KEY   The fingerprint of a secret key in GnuPG's keyring. It signs the repositories and rpms
 END
 }
 fail() { echo "error: $*" >&2; exit 2; }
@@ -42,7 +40,6 @@ while [ $# -gt 0 ]; do
   shift
 done
 [ -z "$release" ] || [ -z "$input" ] || fail "--release builds its own binaries. Next: omit --from-binaries"
-[ -z "${MUSTER_MINISIGN_KEY:-}" ] || MUSTER_MINISIGN_KEY=$(realpath -m -- "$MUSTER_MINISIGN_KEY")
 
 cd "$top"
 . deploy/packages/contents.sh

@@ -112,10 +112,11 @@ prepare_release() (
   # These keys are kept, because new ones would rebuild the agents. There are two, as during a rotation.
   mkdir -p "$keys"
   for name in current next; do [ -e "$keys/$name.key" ] || minisign -GW -p "$keys/$name.pub" -s "$keys/$name.key" >/dev/null; done
+  rm -rf target/release-{unsigned,under-test}
+  PATH=$PWD/target/release-rust/bin:$PATH MUSTER_RELEASE_KEYS=$(tail -qn 1 "$keys"/*.pub | xargs) deploy/package.sh --release --out target/release-unsigned
   use_throwaway_openpgp_key
-  rm -rf target/release-under-test
-  PATH=$PWD/target/release-rust/bin:$PATH MUSTER_RELEASE_KEYS=$(tail -qn 1 "$keys"/*.pub | xargs) MUSTER_MINISIGN_KEY=$keys/current.key \
-    deploy/package.sh --release --out target/release-under-test
+  MUSTER_MINISIGN_KEY=$keys/current.key deploy/sign.sh target/release-unsigned target/release-under-test
+  rm -r target/release-unsigned
 )
 
 command -v apt-get >/dev/null || die "this needs Debian: apt-get is missing"

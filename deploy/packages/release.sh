@@ -1,29 +1,19 @@
 # shellcheck shell=bash disable=SC2154 # deploy/package.sh sets the variables
-# release.sh: adds the OS image, the repositories and the signatures to the packages. Sourced by deploy/package.sh, and by the lab for apt_repository.
+# release.sh: adds the OS image and the repositories to the packages. Sourced by deploy/package.sh and deploy/sign.sh, and by the tests.
 
-sign_with_minisign() { minisign -S -s "$MUSTER_MINISIGN_KEY" -m "$1" -t "$2"; }             # FILE TRUSTED-COMMENT: writes FILE.minisig
 sign_with_openpgp() { gpg --local-user "$MUSTER_OPENPGP_KEY" --armor --detach-sign "$1"; } # FILE: writes FILE.asc
 
-check_keys() {
-  local name key is_trusted='' probe=$work/probe
-  for name in MUSTER_RELEASE_KEYS MUSTER_MINISIGN_KEY MUSTER_OPENPGP_KEY; do
-    [ -n "${!name:-}" ] || fail "$name is not set. Next: deploy/package.sh --help"
-  done
+checksums() ( # DIRECTORY: prints the SHA256SUMS of the files outside the repositories
+  cd "$1" && find . -maxdepth 1 -type f ! -name SHA256SUMS ! -name SHA256SUMS.minisig -printf '%P\0' | LC_ALL=C sort -z | xargs -0 sha256sum --
+)
+
+check_release_inputs() {
+  [ -n "${MUSTER_RELEASE_KEYS:-}" ] || fail "MUSTER_RELEASE_KEYS is not set. Next: deploy/package.sh --help"
   # The message omits the value, which could be a secret key.
   [[ "$MUSTER_RELEASE_KEYS " =~ ^(RW[A-Za-z0-9+/]{54} )+$ ]] ||
     fail "MUSTER_RELEASE_KEYS is not a list of minisign public keys. Next: join the second lines of the .pub files with single spaces"
-  echo probe >"$probe"
-  sign_with_minisign "$probe" probe || fail "minisign cannot sign. Next: set MUSTER_MINISIGN_KEY to the file of the secret key"
-  for key in $MUSTER_RELEASE_KEYS; do
-    if minisign -V -q -P "$key" -m "$probe" 2>/dev/null; then is_trusted=yes; fi
-  done
-  [ -n "$is_trusted" ] || fail "MUSTER_RELEASE_KEYS lacks the signing key, so these agents would refuse its next release. Next: add its public key"
-  sign_with_openpgp "$probe" || fail "gpg cannot sign. Next: set MUSTER_OPENPGP_KEY to a fingerprint from gpg --list-secret-keys"
-}
-
-check_release_inputs() {
-  require 'createrepo-c gpg gpg-agent minisign reprepro rpm' createrepo_c gpg minisign reprepro rpmsign
-  check_keys
+  [ -z "${MUSTER_MINISIGN_KEY:-}" ] ||
+    fail "MUSTER_MINISIGN_KEY is set, so every dependency could read the signing key. Next: build on a host without it, then run deploy/sign.sh"
   [ -z "$(ls -A "$out")" ] || fail "$out is not empty, and its files would be signed too. Next: choose another directory with --out"
   require '--no-install-recommends gcc-aarch64-linux-gnu' aarch64-linux-gnu-gcc
   # The compiler prefers libc6-dev-arm64-cross, which gets no security updates.
@@ -64,17 +54,9 @@ dnf_repository() { # DIRECTORY RPM…: signs the packages in place, and writes D
 
 finish_release() {
   local machine
-  for machine in "${machines[@]}"; do
-    install "$work/bin/$machine/muster-agent" "$out/muster-agent-$version-$machine"
-    # An agent compares this comment with its own version and architecture before it runs the file.
-    sign_with_minisign "$out/muster-agent-$version-$machine" "muster-agent $cargo_version $machine"
-  done
+  for machine in "${machines[@]}"; do install "$work/bin/$machine/muster-agent" "$out/muster-agent-$version-$machine"; done
   cp "$work/licences.txt" "$out/"
   echo "$MUSTER_RELEASE_KEYS" >"$out/release-keys.txt"
   git archive --prefix "muster-$version/" --output "$out/muster-$version-source.tar.gz" HEAD
-  apt_repository "$out" "$out"/*.deb
-  dnf_repository "$out" "$out"/*.rpm
-  (cd "$out" && find . -maxdepth 1 -type f -printf '%P\n' | sort | xargs -d '\n' sha256sum) >"$work/SHA256SUMS"
-  mv "$work/SHA256SUMS" "$out/"
-  sign_with_minisign "$out/SHA256SUMS" "muster $version SHA256SUMS"
+  checksums "$out" >"$out/SHA256SUMS"
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by the tests that install Muster from its repositories, and type the manual's commands.
 #
-#   RELEASE_DIR  the output of `deploy/package.sh --release`. Default: an apt repository with the lab's debs and a throwaway key
+#   RELEASE_DIR  the output of `deploy/sign.sh`. Default: an apt repository with the lab's debs and a throwaway key
 
 INSTALLATION=docs/getting-started/install.md
 RELEASE_DIR=${RELEASE_DIR:+$(realpath -e "$RELEASE_DIR")}

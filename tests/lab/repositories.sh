@@ -3,7 +3,7 @@
 #
 # Each must first refuse a changed package: alone, with a matching index, and with an index that another key has signed.
 set -euo pipefail
-: "${RELEASE_DIR:?must name the output of deploy/package.sh --release}"
+: "${RELEASE_DIR:?must name the output of deploy/sign.sh}"
 # shellcheck source=tests/lab/lab.sh
 . "$(dirname "$0")/lab.sh"
 # shellcheck source=tests/lab/guide-helpers.sh

@@ -1,5 +1,5 @@
 #!/bin/bash
-# release.sh RELEASE: checks the files that `deploy/package.sh --release` wrote to RELEASE, and that it refuses wrong keys.
+# release.sh RELEASE: checks the files that `deploy/package.sh --release` built and deploy/sign.sh wrote to RELEASE.
 set -euo pipefail
 TOP=$(cd "$(dirname "$0")/../.." && pwd)
 # shellcheck source=tests/common.sh
@@ -60,19 +60,6 @@ for text in 'Meta Platforms' 'Daan Leijen' 'fiat-crypto' 'GNU LESSER GENERAL PUB
 done
 [ "$(cd "$TOP/server/cli/src/dashboard/assets" && echo *)" = 'logo.svg page.css page.js' ] ||
   die "the dashboard's assets have changed; update their notice in deploy/packages/dependencies.sh"
-
-section "wrong keys stop a release before its build"
-minisign -GW -p "$work/other.pub" -s "$work/other.key" >/dev/null
-refused() { # RELEASE-KEYS MESSAGE
-  local output
-  ! output=$(GNUPGHOME=$work MUSTER_RELEASE_KEYS=$1 MUSTER_MINISIGN_KEY=$work/other.key MUSTER_OPENPGP_KEY=missing \
-    "$TOP/deploy/package.sh" --release --out "$work/out" 2>&1) || die "the release was built"
-  grep -F "$2" <<<"$output" || die "expected '$2', got: $output"
-}
-refused '' 'MUSTER_RELEASE_KEYS is not set'
-refused "$(<"$work/other.pub")" 'not a list of minisign public keys'
-refused "$KEY" 'lacks the signing key'
-refused "$KEY $(tail -n 1 "$work/other.pub")" 'gpg cannot sign'
 
 section "the agents contain the release keys"
 for machine in x86_64 aarch64; do grep -qFf release-keys.txt "muster-agent-$version-$machine" || die "the $machine agent lacks the keys"; done
