@@ -89,7 +89,7 @@ spec:
       host:
         network:
           ethernets: { uplinks: { match: { driver: virtio_net } } }
-          bonds: { bond0: { interfaces: [uplinks], parameters: { mode: active-backup, mii-monitor-interval: 100 } } }
+          bonds: { bond0: { interfaces: [uplinks], parameters: { mode: active-backup } } }
           vlans:
             vlan20: { id: 20, link: bond0, addresses: ["{address}/24"], routes: [{ to: default, via: 192.0.2.1 }], nameservers: { addresses: [192.0.2.1] } }
       # The UUID has the byte order that some BMCs report.
@@ -130,6 +130,7 @@ check "it has Secure Boot and a complete mirror" "$(vm mokutil --sb-state) $(rai
 check "both disks hold its root" "$(root_disks)" "A B"
 check "its root fills the mirror" "$(($(vm df --output=size -BM / | tr -dc 0-9) > 4200))" 1
 check "its address is static, on the VLAN" "$(vm ip -4 -o address | grep -F "$VM_ADDRESS" | grep -v dynamic | awk '{ print $2 }')" vlan20
+check "the bond monitors its ports" "$(vm cat /sys/class/net/bond0/bonding/miimon)" 100
 check "the bond has both ports, and the switch sees the VLAN" "$(vm cat /sys/class/net/bond0/bonding/slaves | wc -w) $(grep -cm1 'VLAN 20' "$WORK/switch.log")" "2 1"
 check "no unit has failed" "$(vm systemctl --failed --no-legend --plain || echo unreachable)" ""
 wait $PROVISION && STATUS=0 || STATUS=$?

@@ -18,6 +18,7 @@ install_system() {
   echo "$ADDRESS $NAME" >>etc/hosts
   tr -d - </proc/sys/kernel/random/uuid >etc/machine-id
   printf '[Match]\nName=eth0\n[Network]\nAddress=%s/24\nGateway=192.0.2.1\nLinkLocalAddressing=no\n' "$ADDRESS" >etc/systemd/network/lan.network
+  install -D -m 644 -t etc/systemd/networkd.conf.d "$(dirname "$0")"/../../../deploy/image/overlay/etc/systemd/networkd.conf.d/*
   # Muster's servers run on hosts without Kubernetes.
   [[ $NAME != s* ]] || rm -f etc/systemd/system/multi-user.target.wants/{containerd,kubelet}.service
   sync --file-system .

@@ -207,7 +207,7 @@ pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
 /// Validates what only the network of all levels together can have: required keys, and defined devices.
 pub fn check_complete(field: &str, network: &Value, faults: &mut Faults) {
     let is_in = |section: &str, id: &Value| id.as_str().is_some_and(|id| network[section][id].is_object());
-    let (mut ids, mut ports) = (BTreeSet::new(), BTreeSet::new());
+    let (mut ids, mut ports, mut priorities) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for (section, (id, device)) in SECTIONS.into_iter().flat_map(|it| devices(network, it).map(move |own| (it, own))) {
         let field = format!("{field}.{section}.{}", claim::word(id));
         faults.check_unique(&field, id, &mut ids, "device");
@@ -215,12 +215,28 @@ pub fn check_complete(field: &str, network: &Value, faults: &mut Faults) {
         let is_empty = device["match"].as_object().is_some_and(Map::is_empty);
         demand("match", !is_empty, "would match every interface: set macaddress, driver or name");
         demand("routes", items(&device["routes"]).all(|route| route["to"].is_string()), "each route needs `to`");
+        // Otherwise systemd-networkd gives the rules another order at each boot.
+        let is_ordered = items(&device["routing-policy"])
+            .all(|rule| rule["priority"].as_u64().is_some_and(|priority| priorities.insert(priority)));
+        demand(
+            "routing-policy",
+            is_ordered,
+            "each rule needs a `priority` that no other has: the lowest applies first",
+        );
         if section == "bonds" {
             let own: Vec<&Value> = items(&device["interfaces"]).collect();
             let is_defined = !own.is_empty() && own.iter().all(|port| is_in("ethernets", port));
             demand("interfaces", is_defined, "must list devices of ethernets");
             let is_free = own.iter().all(|port| ports.insert(port.to_string()));
             demand("interfaces", is_free, "lists a port that is already in a bond");
+            let parameters = &device["parameters"];
+            let has_mode = parameters["mode"].is_string();
+            demand("parameters.mode", has_mode, "is required: use active-backup, or 802.3ad if the switch has LACP");
+            let is_member = parameters["primary"].is_null() || own.contains(&&parameters["primary"]);
+            demand("parameters.primary", is_member, "must be one of the bond's interfaces");
+            let has_arp_monitor = parameters["arp-interval"].as_u64().is_some_and(|interval| interval > 0);
+            let has_target = items(&parameters["arp-ip-targets"]).next().is_some();
+            demand("parameters.arp-ip-targets", has_target || !has_arp_monitor, "is required with arp-interval");
         } else if section == "vlans" {
             demand("id", device["id"].is_number(), "is required");
             let is_defined = is_in("ethernets", &device["link"]) || is_in("bonds", &device["link"]);

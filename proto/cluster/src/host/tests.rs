@@ -157,6 +157,8 @@ fn a_node_gets_the_merged_network_with_its_addresses() {
 #[test]
 fn invalid_networks_are_refused_with_their_path() {
     let port = |device: Value| json!({ "ethernets": { "a": device } });
+    let bond = |port: &str, parameters: Value| json!({ "ethernets": { "a": {} }, "bonds": { "b": { "interfaces": [port], "parameters": parameters } } });
+    let rules = json!({ "routing-policy": [{ "from": "192.0.2.1", "table": 100, "priority": 100 }] });
     for (network, field) in [
         (json!([]), ""),
         (json!({ "wifis": {} }), ".wifis"),
@@ -174,7 +176,12 @@ fn invalid_networks_are_refused_with_their_path() {
         (port(json!({ "routes": [{ "via": "192.0.2.1" }] })), ".ethernets.a.routes"),
         (port(json!({ "nameservers": { "search": ["a b"] } })), ".ethernets.a.nameservers.search[0]"),
         (port(json!({ "mtu": 100 })), ".ethernets.a.mtu"),
-        (json!({ "bonds": { "b": { "interfaces": ["a"] } } }), ".bonds.b.interfaces"),
+        (port(json!({ "routing-policy": [{ "from": "192.0.2.1", "table": 100 }] })), ".ethernets.a.routing-policy"),
+        (json!({ "ethernets": { "a": rules, "b": rules } }), ".ethernets.b.routing-policy"),
+        (bond("c", json!({ "mode": "802.3ad" })), ".bonds.b.interfaces"),
+        (bond("a", Value::Null), ".bonds.b.parameters.mode"),
+        (bond("a", json!({ "mode": "active-backup", "primary": "c" })), ".bonds.b.parameters.primary"),
+        (bond("a", json!({ "mode": "active-backup", "arp-interval": 500 })), ".bonds.b.parameters.arp-ip-targets"),
         (json!({ "vlans": { "v": { "id": 2, "link": "a" } } }), ".vlans.v.link"),
     ] {
         let faults = of_cluster(&json!({ "network": network })).faults();

@@ -5,8 +5,11 @@
 //! they hide the permanent ones, and reach the disk only once they are confirmed. A reboot therefore ends a
 //! trial. So does one script, which the job, a restarted agent or a timer runs.
 
+mod addresses;
 mod confirm;
+mod ip;
 mod links;
+mod routes;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,8 +30,10 @@ use crate::jobs::reboot::request_reboot;
 use crate::jobs::update::Upgrade;
 use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
+use addresses::Addresses;
 use confirm::Baseline;
 use links::Link;
+use routes::Routing;
 
 /// The directory of the files on trial. An empty one hides the permanent file with its name.
 const TRIAL_DIR: &str = "/run/systemd/network";
@@ -48,6 +53,10 @@ const ETHERNET_MTU: &str = "1500";
 /// Runs a command that no cancellation interrupts.
 async fn run(host: &dyn Host, program: &'static str, arguments: &[&str]) -> Result<String, String> {
     run_checked(host, Call::new(program, arguments, COMMAND_TIMEOUT)).await
+}
+
+fn all_devices(settings: &Value) -> impl Iterator<Item = &Value> {
+    SECTIONS.into_iter().flat_map(move |section| devices(settings, section)).map(|(_, device)| device)
 }
 
 /// Ends the trial, if there is one. The machine then runs its permanent files.
@@ -80,35 +89,92 @@ fn changed_devices(old: &NetworkFiles, new: &NetworkFiles) -> BTreeSet<String> {
     names.filter(|name| definition(old, name) != definition(new, name)).map(str::to_owned).collect()
 }
 
-/// Returns the commands that make the machine run its current files. They delete the devices `recreated`,
-/// and give each link in `mtus` its MTU, which systemd-networkd never resets.
-fn load_commands<'a>(recreated: &[&'a str], mtus: impl Iterator<Item = (&'a str, &'a str)>) -> String {
-    let mut lines: Vec<String> = mtus.map(|(name, mtu)| format!("ip link set dev {name} mtu {mtu}")).collect();
-    // Only a reload removes the routes of the former files.
-    lines.push("networkctl reload || status=1".to_owned());
-    // Deleting a bond also deletes its VLANs.
-    lines.extend(recreated.iter().map(|name| format!("ip link delete dev {name} 2>/dev/null")));
-    // Only a restart makes unchanged files create their devices again.
-    lines.extend(recreated.first().map(|_| "systemctl restart systemd-networkd || status=1".to_owned()));
-    format!("status=0\n{}\n", lines.join("\n"))
+/// The steps that make the machine run its current files as it would after a boot.
+#[derive(Default)]
+struct Reload {
+    /// The shell commands that change what systemd-networkd would leave as it is. They precede its reload.
+    commands: Vec<String>,
+    /// The bonds and VLANs to delete.
+    recreated: Vec<String>,
+    /// Whether systemd-networkd must also apply the files that have not changed.
+    needs_restart: bool,
 }
 
-/// Returns the scripts that begin and end the trial of `new` on a machine with `links`.
-fn scripts(old: &Network, new: &Network, links: &[Link]) -> (String, String) {
-    let changed = changed_devices(&old.files, &new.files);
-    let changed: Vec<&str> = changed.iter().map(String::as_str).collect();
-    let existing: Vec<&str> = changed.iter().copied().filter(|name| links.iter().any(|it| it.name == *name)).collect();
-    let lost_mtu = links.iter().filter(|link| link.has_mtu_in(&old.settings) && !link.has_mtu_in(&new.settings));
-    let begin = load_commands(&existing, lost_mtu.map(|link| (link.name.as_str(), ETHERNET_MTU)));
-    let ports = links.iter().filter(|link| link.is_port_in(&old.settings) || link.is_port_in(&new.settings));
-    let end = load_commands(&changed, ports.map(|link| (link.name.as_str(), link.mtu.as_str())));
-    (
-        format!("{begin}exit $status"),
+impl Reload {
+    /// Returns shell commands that set the variable `status` to 1 if they fail, and else to 0.
+    fn script(&self) -> String {
+        let mut lines = self.commands.clone();
+        lines.push("networkctl reload || status=1".to_owned());
+        // Deleting a bond also deletes its VLANs.
+        lines.extend(self.recreated.iter().map(|name| format!("ip link delete dev {name} 2>/dev/null")));
+        // Only a restart makes unchanged files create their devices again.
+        if self.needs_restart || !self.recreated.is_empty() {
+            lines.push("systemctl restart systemd-networkd || status=1".to_owned());
+        }
+        format!("status=0\n{}\n", lines.join("\n"))
+    }
+}
+
+/// What the kernel has before a trial.
+#[derive(Default)]
+struct Running {
+    links: Vec<Link>,
+    /// The addresses of the links that the old or the new settings configure.
+    addresses: Addresses,
+    routing: Routing,
+}
+
+impl Running {
+    async fn read(host: &dyn Host, old: &Value, new: &Value) -> Result<Self, String> {
+        let links = links::read(host);
+        let configured: Vec<&Link> = links.iter().filter(|link| link.is_in(old) || link.is_in(new)).collect();
+        let addresses = Addresses::read(host, &configured).await?;
+        Ok(Self { addresses, routing: Routing::read(host).await?, links })
+    }
+}
+
+/// The steps that begin the trial of a network, and those that revert it.
+#[derive(Default)]
+struct Trial {
+    begin: Reload,
+    end: Reload,
+}
+
+impl Trial {
+    fn new(old: &Network, new: &Network, running: &Running) -> Self {
+        let (mut trial, links) = (Self::default(), &running.links);
+        for name in changed_devices(&old.files, &new.files) {
+            trial.begin.recreated.extend(links.iter().any(|link| link.name == name).then(|| name.clone()));
+            trial.end.recreated.push(name);
+        }
+        let (old, new) = (&old.settings, &new.settings);
+        for link in links.iter().filter(|link| link.is_in(old) || link.is_in(new)) {
+            // systemd-networkd never resets the MTU.
+            let set_mtu = |mtu: &str| format!("ip link set dev {} mtu {mtu}", link.name);
+            if link.has_mtu_in(old) && !link.has_mtu_in(new) {
+                trial.begin.commands.push(set_mtu(ETHERNET_MTU));
+            }
+            if link.is_port_in(old) || link.is_port_in(new) {
+                trial.end.commands.push(set_mtu(&link.mtu));
+            }
+            running.addresses.plan(link, old, new, &mut trial);
+            running.routing.plan_routes(link, new, &mut trial);
+        }
+        running.routing.plan_rules(old, new, links, &mut trial);
+        trial
+    }
+
+    fn begin_script(&self) -> String {
+        format!("{}exit $status", self.begin.script())
+    }
+
+    fn end_script(&self) -> String {
         format!(
-            "rm -f {TRIAL_DIR}/{NETWORK_PREFIX}*\n{end}rm -f {REVERT_SCRIPT}\n\
-             systemctl stop {REVERT_TIMER} 2>/dev/null\nexit $status\n"
-        ),
-    )
+            "rm -f {TRIAL_DIR}/{NETWORK_PREFIX}*\n{}rm -f {REVERT_SCRIPT}\n\
+             systemctl stop {REVERT_TIMER} 2>/dev/null\nexit $status\n",
+            self.end.script()
+        )
+    }
 }
 
 impl Upgrade<'_> {
@@ -164,8 +230,10 @@ impl Upgrade<'_> {
 
     /// Runs the machine with `new`, and returns once that is confirmed and the timer is stopped.
     async fn try_network(&self, old: &Network, new: &Network, before: &Baseline) -> Result<(), JobResult> {
-        let (host, (begin, end)) = (self.host, scripts(old, new, &links::read(self.host)));
-        let broken = |why| failed(Cause::Unknown, why);
+        let (host, broken) = (self.host, |why| failed(Cause::Unknown, why));
+        let running = Box::pin(Running::read(host, &old.settings, &new.settings)).await.map_err(broken)?;
+        let trial = Trial::new(old, new, &running);
+        let (begin, end) = (trial.begin_script(), trial.end_script());
         host.write_atomic(REVERT_SCRIPT, 0o600, end.as_bytes()).map_err(write_failure(REVERT_SCRIPT))?;
         let (armed_at, delay) = (Instant::now(), format!("--on-active={}", REVERT_AFTER.as_secs()));
         let unit = format!("--unit={}", REVERT_TIMER.trim_end_matches(".timer"));
@@ -214,10 +282,11 @@ impl Convergence<'_> {
             return Err(cannot_apply(format!(
                 "the network lacks {address}, and the address of a joined node cannot change: remove the node first"
             )));
-        } else if job.target.control_plane
-            && job.job.kind == JobKind::UpdateHost
-            && self.direction == Direction::Forward
-        {
+        }
+        Box::pin(before.check_stays_preferred(job.host, &old.settings, settings, &links))
+            .await
+            .map_err(cannot_apply)?;
+        if job.target.control_plane && job.job.kind == JobKind::UpdateHost && self.direction == Direction::Forward {
             job.await_other_members().await?;
         }
         Box::pin(self.change_network(&old, new, &before)).await
@@ -297,14 +366,16 @@ mod tests {
 
     #[test]
     fn a_revert_deletes_new_devices_and_restores_the_mtu() {
-        let links = [Link { name: "eth0".into(), mtu: "9000".into(), ..Link::default() }];
-        let (begin, end) = scripts(&Network::default(), &mk_network("802.3ad", "eth0", Some(1400)), &links);
+        let links = vec![Link { name: "eth0".into(), mtu: "9000".into(), ..Link::default() }];
+        let running = Running { links, ..Running::default() };
+        let trial = Trial::new(&Network::default(), &mk_network("802.3ad", "eth0", Some(1400)), &running);
+        let (begin, end) = (trial.begin_script(), trial.end_script());
         assert!(!begin.contains("ip link") && !begin.contains("restart"), "{begin}");
         for line in ["set dev eth0 mtu 9000", "delete dev bond0", "delete dev vlan20", "restart systemd-networkd"] {
             assert!(end.contains(line), "{end}");
         }
-        let (begin, _) =
-            scripts(&mk_network("802.3ad", "eth0", Some(9000)), &mk_network("802.3ad", "eth0", None), &links);
+        let (old, new) = (mk_network("802.3ad", "eth0", Some(9000)), mk_network("802.3ad", "eth0", None));
+        let begin = Trial::new(&old, &new, &running).begin_script();
         assert!(begin.contains("set dev eth0 mtu 1500"), "{begin}");
     }
 }

@@ -6,11 +6,14 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use muster_cluster::Cause;
-use muster_cluster::host::network::{SECTIONS, devices, items};
+use muster_cluster::host::network::items;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::addresses::{self, Addresses};
+use super::ip::{Family, word_after};
 use super::links::{self, Carrier, Link};
+use super::{all_devices, routes};
 use crate::clients::api::{self, Request};
 use crate::host::Host;
 use crate::host::commands::first_line;
@@ -30,6 +33,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(3);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// An address that only the default route leads to. No packet is sent to it.
 const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 1));
+const ELSEWHERE_V6: IpAddr = IpAddr::V6(Ipv6Addr::new(0x3fff, 0, 0, 0, 0, 0, 0, 1));
 
 /// What worked before a change.
 pub(super) struct Baseline {
@@ -39,18 +43,16 @@ pub(super) struct Baseline {
     node_addresses: BTreeSet<IpAddr>,
     /// The source address of the default route.
     source: Option<IpAddr>,
-    /// Whether the kubelet takes that as the node's address.
-    follows_default_route: bool,
+    /// The node's address, if the kubelet takes it from the default route.
+    default_address: Option<IpAddr>,
+    /// The family whose default route the kubelet tries first.
+    preferred_family: Family,
     /// The gateways of the default routes.
     gateways: BTreeSet<IpAddr>,
     /// The ports that had a carrier.
     ports: BTreeSet<String>,
     /// Whether a DHCP server had assigned an address.
     has_lease: bool,
-}
-
-fn all_devices(settings: &Value) -> impl Iterator<Item = &Value> {
-    SECTIONS.into_iter().flat_map(move |section| devices(settings, section)).map(|(_, device)| device)
 }
 
 fn parse(value: &Value) -> Option<IpAddr> {
@@ -61,13 +63,14 @@ fn static_addresses(settings: &Value) -> impl Iterator<Item = IpAddr> {
     all_devices(settings).flat_map(|device| items(&device["addresses"])).filter_map(parse)
 }
 
-/// Returns the word after `key` in a line that `ip` has printed.
-fn word_after<'a>(line: &'a str, key: &str) -> Option<&'a str> {
-    line.split_whitespace().skip_while(|word| *word != key).nth(1)
-}
-
 async fn connect(endpoint: &str) -> Result<(), String> {
     muster_dial::tcp(endpoint, CONNECT_TIMEOUT).await.map(drop).map_err(|error| error.to_string())
+}
+
+/// Returns the source address of the default route of the `preferred` family, or else of the other.
+fn default_source(host: &dyn Host, preferred: Family) -> Option<IpAddr> {
+    let (v4, v6) = (host.source_towards(ELSEWHERE), host.source_towards(ELSEWHERE_V6));
+    if preferred == Family::V4 { v4.or(v6) } else { v6.or(v4) }
 }
 
 async fn default_gateways(host: &dyn Host) -> Result<BTreeSet<IpAddr>, String> {
@@ -110,6 +113,24 @@ impl Baseline {
         None
     }
 
+    /// Checks that the kubelet will not prefer another address of the node's interface after the change.
+    ///
+    /// # Errors
+    /// Returns a message that says where to list the node's address.
+    pub(super) async fn check_stays_preferred(
+        &self,
+        host: &dyn Host,
+        old: &Value,
+        new: &Value,
+        links: &[Link],
+    ) -> Result<(), String> {
+        let Some(own) = self.default_address else { return Ok(()) };
+        let configured: Vec<&Link> = links.iter().filter(|link| link.is_in(old) || link.is_in(new)).collect();
+        let Some(next) = Addresses::read(host, &configured).await?.successor(own, links, new) else { return Ok(()) };
+        let place = if own.is_ipv4() { "first" } else { "last" };
+        Err(format!("the node's address would change from {own} to {next}: list {own} {place} in `addresses`"))
+    }
+
     /// Checks everything but the session.
     async fn check(&self, host: &dyn Host, settings: &Value) -> Result<(), String> {
         if let Some(address) = self.node_addresses.iter().find(|it| !host.has_address(**it)) {
@@ -117,12 +138,13 @@ impl Baseline {
         } else if let Some(address) = static_addresses(settings).find(|it| !host.has_address(*it)) {
             return Err(format!("no interface gets the address {address}: see `networkctl status`"));
         }
-        let routes = all_devices(settings).flat_map(|device| items(&device["routes"]));
-        for gateway in routes.filter_map(|route| parse(&route["via"])).collect::<BTreeSet<_>>() {
+        let entries = all_devices(settings).flat_map(|device| items(&device["routes"]));
+        for gateway in entries.filter_map(|route| parse(&route["via"])).collect::<BTreeSet<_>>() {
             check_gateway(host, gateway).await?;
         }
-        if let Some(source) =
-            self.source.filter(|it| self.follows_default_route && host.source_towards(ELSEWHERE) != Some(*it))
+        Box::pin(routes::check_in_use(host, settings)).await?;
+        Box::pin(addresses::check_order(host, settings, &links::read(host))).await?;
+        if let Some(source) = self.default_address.filter(|it| default_source(host, self.preferred_family) != Some(*it))
         {
             return Err(format!("no default route starts from {source}, so the node's address would change"));
         }
@@ -135,6 +157,10 @@ impl Upgrade<'_> {
     pub(super) async fn observe_network(&self, endpoint: &str) -> Baseline {
         let (host, is_node) = (self.host, self.job.kind == JobKind::UpdateHost);
         let (source, flag) = (host.source_towards(ELSEWHERE), kubelet_flag(host, "--node-ip").unwrap_or_default());
+        // These values select only a family.
+        let follows_default_route = ["", "0.0.0.0", "::"].contains(&flag.as_str());
+        let preferred_family = if flag == "::" { Family::V6 } else { Family::V4 };
+        let default_address = default_source(host, preferred_family).filter(|_| follows_default_route);
         let mut node_addresses = BTreeSet::new();
         if is_node {
             node_addresses.extend(flag.split(',').filter_map(|it| it.parse::<IpAddr>().ok()));
@@ -143,14 +169,15 @@ impl Upgrade<'_> {
                 Some(node) => {
                     node_addresses.extend(items(&node["status"]["addresses"]).filter_map(|it| parse(&it["address"])))
                 }
-                None => node_addresses.extend(source.filter(|_| flag.is_empty())),
+                None => node_addresses.extend(default_address),
             }
             // A cloud provider also lists addresses of a NAT gateway.
             node_addresses.retain(|it| !it.is_unspecified() && host.has_address(*it));
         }
         Baseline {
             endpoint: connect(endpoint).await.ok().map(|()| endpoint.to_owned()),
-            follows_default_route: flag.is_empty() && source.is_some_and(|it| node_addresses.contains(&it)),
+            default_address: default_address.filter(|it| node_addresses.contains(it)),
+            preferred_family,
             node_addresses,
             source,
             gateways: default_gateways(host).await.unwrap_or_default(),

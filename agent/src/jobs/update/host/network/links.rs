@@ -10,6 +10,8 @@ use crate::host::content::read_text;
 use crate::jobs::update::is_plain;
 
 const INTERFACES: &str = "/sys/class/net";
+/// How often a bond checks the carrier of its ports, in milliseconds. The kernel's documentation recommends it.
+const MII_MONITOR_INTERVAL_MS: u32 = 100;
 
 /// A network interface.
 #[derive(Default)]
@@ -81,13 +83,20 @@ impl Link {
         devices(settings, "ethernets").any(|(id, device)| self.matches(id, device) && device["mtu"].is_number())
     }
 
+    /// Returns the device of `settings` that configures this interface.
+    pub(super) fn device_in<'a>(&self, settings: &'a Value) -> Option<&'a Value> {
+        let mut named = ["bonds", "vlans"].into_iter().map(|section| &settings[section][&self.name]);
+        let port = devices(settings, "ethernets").find(|(id, device)| self.matches(id, device));
+        named.find(|device| device.is_object()).or(port.map(|(_, device)| device))
+    }
+
     /// Checks whether `settings` configure this interface.
     pub(super) fn is_in(&self, settings: &Value) -> bool {
-        self.is_port_in(settings) || ["bonds", "vlans"].iter().any(|section| settings[section][&self.name].is_object())
+        self.device_in(settings).is_some()
     }
 }
 
-/// Returns `settings` with the defaults that keep a machine's DHCP reservation valid.
+/// Returns `settings` with the defaults that keep a machine's DHCP reservation valid, and let a bond fail over.
 ///
 /// # Errors
 /// Returns a message if a port does not exist, or if another kind of interface has a device's name.
@@ -112,6 +121,12 @@ pub(super) fn complete(settings: &Value, links: &[Link]) -> Result<Value, String
             device["interfaces"][0].as_str().and_then(first_port).filter(|_| device["macaddress"].is_null())
         {
             whole[section][id]["macaddress"] = port.mac.as_str().into();
+        }
+        // By default the kernel monitors nothing. It allows only one of the two monitors.
+        let parameters = &device["parameters"];
+        let has_arp_monitor = parameters["arp-interval"].as_u64().is_some_and(|interval| interval > 0);
+        if section == "bonds" && parameters["mii-monitor-interval"].is_null() && !has_arp_monitor {
+            whole[section][id]["parameters"]["mii-monitor-interval"] = MII_MONITOR_INTERVAL_MS.into();
         }
     }
     Ok(whole)
@@ -153,6 +168,19 @@ mod tests {
             let bond = &complete(&settings, &mk_links()).unwrap()["bonds"]["bond0"];
             assert_eq!(bond["macaddress"], format!("52:54:00:00:0a:{octet}"));
             assert_eq!(bond["dhcp-identifier"], "mac");
+        }
+    }
+
+    #[test]
+    fn a_bond_monitors_its_links_by_default() {
+        for (parameters, expected) in [
+            (json!({ "mode": "active-backup" }), Some(100)),
+            (json!({ "arp-interval": 0 }), Some(100)),
+            (json!({ "arp-interval": 500 }), None),
+            (json!({ "mii-monitor-interval": 0 }), Some(0)),
+        ] {
+            let whole = complete(&json!({ "bonds": { "bond0": { "parameters": parameters } } }), &mk_links()).unwrap();
+            assert_eq!(whole["bonds"]["bond0"]["parameters"]["mii-monitor-interval"].as_u64(), expected);
         }
     }
 
