@@ -70,6 +70,18 @@ impl Executor {
         }
     }
 
+    /// Returns a report with the key revisions and the generation that the machine has applied. It runs no check.
+    pub(crate) fn applied_revisions(&self) -> Preflight {
+        match self {
+            Self::Kubeadm(kubeadm) => {
+                let mut report = Preflight::default();
+                kubeadm.add_revisions_to(&mut report);
+                report
+            }
+            Self::Simulated(machine) => machine.preflight(true, None),
+        }
+    }
+
     /// Resets a simulated machine, so that it can join again under a new node ID. Does nothing on a
     /// real machine, which an administrator must reset.
     pub fn prepare_for_new_node(&self, state_dir: &Path) {

@@ -22,6 +22,9 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+/// The file with the current sealing key.
+const SEALING_FILE: &str = "sealing.key";
+
 /// The machine's stored identity. It contains no private keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
@@ -75,6 +78,11 @@ impl Identity {
     #[must_use]
     pub fn renewed(&self, generation: u64, key: u64, chain: &[Vec<u8>]) -> Self {
         Self { generation, key, chain: chain.iter().map(hex::encode).collect(), ..self.clone() }
+    }
+
+    /// Checks whether the identity has a certificate. It has none after its keys were abandoned.
+    pub const fn is_certified(&self) -> bool {
+        !self.chain.is_empty()
     }
 
     /// Returns the certificate chain, leaf first.
@@ -241,13 +249,42 @@ impl Keyring {
         Ok(IdentityKey { pair })
     }
 
-    /// Loads the private key that decrypts the secrets that servers send to this machine. Generates
-    /// and stores the key if it does not exist.
+    /// Loads the private key that decrypts the secrets that servers send to the identity key `number`.
+    /// Generates and stores the key if it does not exist.
     ///
     /// # Errors
     /// Fails on an I/O error or if the stored key is corrupt.
-    pub fn sealing(&self) -> Result<SealingPrivateKey, KeyError> {
-        let path = self.dir.join("sealing.key");
+    pub fn sealing(&self, number: u64) -> Result<SealingPrivateKey, KeyError> {
+        let renewed = self.renewed_sealing_path(number);
+        self.sealing_at(if renewed.exists() { renewed } else { self.dir.join(SEALING_FILE) })
+    }
+
+    /// Loads the sealing key for the future identity key `number`, like [`Self::sealing`]. It is stored as
+    /// `sealing-<number>.key` until a server has accepted that identity key.
+    ///
+    /// # Errors
+    /// Fails on an I/O error or if the stored key is corrupt.
+    pub fn next_sealing(&self, number: u64) -> Result<SealingPrivateKey, KeyError> {
+        self.sealing_at(self.renewed_sealing_path(number))
+    }
+
+    fn renewed_sealing_path(&self, number: u64) -> PathBuf {
+        self.dir.join(format!("sealing-{number}.key"))
+    }
+
+    /// Replaces the keys of `identity`, which another machine has copied. The machine must then enrol again, and
+    /// still knows its fleet.
+    ///
+    /// # Errors
+    /// Fails if the new keys or the identity cannot be written.
+    pub fn abandon_keys(&self, identity: &Identity) -> Result<(), KeyError> {
+        // The copy may also have the keys of an unfinished renewal.
+        let number = identity.key + 2;
+        self.next_sealing(number)?;
+        self.save_identity(&identity.renewed(0, number, &[]))
+    }
+
+    fn sealing_at(&self, path: PathBuf) -> Result<SealingPrivateKey, KeyError> {
         let bad = |_: SealingError| KeyError::Key { path: path.clone() };
         if let Some(bytes) = self.read(&path)? {
             return SealingPrivateKey::from_bytes(&bytes).map_err(bad);
@@ -275,11 +312,18 @@ impl Keyring {
         Ok(())
     }
 
-    /// Deletes the old key files `identity-N.key` whose `N` is less than `current`. Call this only
+    /// Deletes the identity and sealing keys whose number is less than `current`. Call this only
     /// after a server has accepted the key numbered `current`.
     pub fn delete_keys_before(&self, current: u64) {
-        for number in (current.saturating_sub(8)..current).rev() {
-            let path = self.dir.join(format!("identity-{number}.key"));
+        let renewed = self.renewed_sealing_path(current);
+        // A rename that a power cut undoes is harmless, because the renewed file takes precedence.
+        if renewed.exists()
+            && let Err(error) = fs::rename(&renewed, self.dir.join(SEALING_FILE))
+        {
+            tracing::warn!(path = %renewed.display(), %error, "the old sealing key could not be replaced");
+        }
+        let files_of = |number| [self.dir.join(format!("identity-{number}.key")), self.renewed_sealing_path(number)];
+        for path in (current.saturating_sub(8)..current).rev().flat_map(files_of) {
             if let Err(error) = files::remove(&path) {
                 tracing::warn!(path = %path.display(), %error, "an old key could not be removed");
             }
@@ -340,11 +384,26 @@ mod tests {
         let (first, again) = (keyring.key(1).unwrap(), keyring.key(1).unwrap());
         assert_eq!(first.fingerprint(), again.fingerprint());
         assert_ne!(first.fingerprint(), keyring.key(2).unwrap().fingerprint());
-        assert_eq!(keyring.sealing().unwrap().public(), keyring.sealing().unwrap().public());
+        assert_eq!(keyring.sealing(1).unwrap().public(), keyring.sealing(1).unwrap().public());
         for entry in fs::read_dir(dir.path().join("state")).unwrap() {
             assert_eq!(entry.unwrap().metadata().unwrap().permissions().mode() & 0o777, 0o600);
         }
         assert_eq!(fs::metadata(dir.path().join("state")).unwrap().permissions().mode() & 0o777, 0o700);
+    }
+
+    #[test]
+    fn renewed_sealing_key_survives_a_crash_and_replaces_the_old_one_once_accepted() {
+        let dir = tempfile::tempdir().unwrap();
+        let keyring = Keyring::open(dir.path()).unwrap();
+        let sealing = |number| keyring.sealing(number).unwrap().public();
+        let (old, new) = (sealing(1), keyring.next_sealing(2).unwrap().public());
+        assert_ne!(old, new);
+        assert_eq!(keyring.next_sealing(2).unwrap().public(), new);
+        keyring.delete_keys_before(1);
+        assert!(sealing(1) == old && sealing(2) == new);
+        keyring.delete_keys_before(2);
+        assert_eq!(sealing(2), new);
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 
     #[test]
@@ -354,7 +413,7 @@ mod tests {
         fs::write(dir.path().join("identity-1.key"), "nonsense").unwrap();
         fs::write(dir.path().join("sealing.key"), "short").unwrap();
         assert!(matches!(keyring.key(1), Err(KeyError::Key { .. })));
-        assert!(matches!(keyring.sealing(), Err(KeyError::Key { .. })));
+        assert!(matches!(keyring.sealing(1), Err(KeyError::Key { .. })));
     }
 
     #[test]

@@ -99,12 +99,17 @@ enum SessionEnd {
     NotThisNode,
     /// The agent's keys are in use by another machine, from which this machine's disk was cloned.
     ClonedIdentity,
+    /// Another machine holds the agent's keys, and a user must decide which of the two is the node.
+    KeyCopied,
 }
 
 /// The state of the agent while it runs under one node ID.
 struct Session {
     agent: Agent,
+    /// The key that opens the payloads of the current instruction.
     sealing: SealingPrivateKey,
+    /// The key that replaces `sealing` with the first instruction after a renewal.
+    renewed_sealing: Option<SealingPrivateKey>,
     identity: Identity,
     /// A copy of `identity` for the downloads of running jobs.
     shared_identity: tokio::sync::watch::Sender<Identity>,
@@ -112,6 +117,9 @@ struct Session {
     journal: JournalFile,
     preflight: Preflight,
     link: Option<ServerStream>,
+    /// The stream from before a renewal. It stays open until the next attempt to connect has ended, so that the
+    /// node does not count as disconnected meanwhile.
+    former_link: Option<ServerStream>,
     /// Notifies the job that waits for a new session.
     reconnected: Option<oneshot::Sender<()>>,
     job_events: (mpsc::Sender<JobEvent>, mpsc::Receiver<JobEvent>),
@@ -158,7 +166,8 @@ impl Session {
         // A new node ID may come with a different role, so earlier requirements no longer apply.
         agent.executor.require(None);
         Ok(Self {
-            sealing: agent.keyring.sealing()?,
+            sealing: agent.keyring.sealing(identity.key)?,
+            renewed_sealing: None,
             agent,
             shared_identity: tokio::sync::watch::Sender::new(identity.clone()),
             identity,
@@ -166,6 +175,7 @@ impl Session {
             journal,
             preflight: Preflight::default(),
             link: None,
+            former_link: None,
             reconnected: None,
             job_events: mpsc::channel(JOB_EVENT_CAPACITY),
             events: mpsc::channel(8),
@@ -255,6 +265,7 @@ impl Session {
     }
 
     fn on_dialled(&mut self, dialled: Dialled) -> Result<Option<LinkError>, Error> {
+        self.former_link = None;
         if let Some(identity) = dialled.identity {
             self.update_identity(identity)?;
         }
@@ -324,9 +335,15 @@ impl Session {
                 self.update_removed_servers(&message.removed_servers)?;
                 self.update_firmware_key_request(message.wants_firmware_key);
                 self.reconcile_tunnels(message.wants_tunnel)?;
+                if message.wants_new_keys {
+                    self.renew_now();
+                }
                 let virtual_ips = muster_proto::convert(&message.virtual_ips);
                 match wire::instruction(*message) {
                     Ok(mut instruction) => {
+                        if let Some(renewed) = self.renewed_sealing.take() {
+                            self.sealing = renewed;
+                        }
                         self.hold_during_trial(&mut instruction);
                         self.update_virtual_ips(virtual_ips, &instruction);
                         self.update_requirements(&instruction);
@@ -423,15 +440,7 @@ impl Session {
             Event::HostChanged => self.spawn_preflight(),
             Event::RootDisks(ids) => self.on_root_disks(&ids),
             Event::KubeletDown(down) => self.on_kubelet(down),
-            // An installation has begun since the request. The old key stays valid until the new one is used.
-            Event::Renewed(Ok(_)) if !self.may_rotate_key() => self.clocks.renew.mark_failed(),
-            Event::Renewed(Ok(identity)) => {
-                tracing::info!(generation = identity.generation, "certificate renewed");
-                self.update_identity(identity)?;
-                // Reconnect: the new certificate takes effect with its first use.
-                self.link = None;
-                self.step(Input::Detached)?;
-            }
+            Event::Renewed(Ok(identity)) => self.on_renewed(identity)?,
             Event::Renewed(Err(error)) => {
                 tracing::warn!(error, "the certificate could not be renewed; trying again");
                 self.clocks.renew.mark_failed();
@@ -455,6 +464,8 @@ fn session_end_for(error: &LinkError) -> Option<SessionEnd> {
     match error {
         LinkError::NotThisNode => Some(SessionEnd::NotThisNode),
         error if error.has_reason("KeyInUse") => Some(SessionEnd::ClonedIdentity),
+        LinkError::Refused { reason, .. } if reason == "KeyCopied" => Some(SessionEnd::KeyCopied),
+        error if error.has_reason("KeyCopied") => Some(SessionEnd::KeyCopied),
         _ => None,
     }
 }

@@ -26,6 +26,11 @@ const FILES: [&str; 15] = [
     "etcd/members.proto",
 ];
 
+/// The large fields of messages that a cluster file can repeat. A request can hold 100,000 empty pools,
+/// which would otherwise take 200 MiB to decode.
+const BOXED: [&str; 7] =
+    ["Pool.drain", "Pool.host", "Pool.install", "Pool.match", "NamedNode.disk", "NamedNode.host", "NamedNode.match"];
+
 /// Messages that may contain secrets. Their `Debug` is implemented by hand in
 /// `proto/src/redacted.rs`.
 const SECRET: [&str; 25] = [
@@ -79,6 +84,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::write(out.join("muster.bin"), &descriptors)?;
     let services = |codec| tonic_prost_build::configure().compile_well_known_types(true).codec_path(codec);
     let mut config = prost_build::Config::new();
+    for field in BOXED {
+        config.boxed(format!(".muster.cluster.v1.{field}"));
+    }
     config.service_generator(Box::new(Both([
         services("crate::codec::SmallBuffers").build_server(false).service_generator(),
         services("crate::codec::BoundedRequests").build_client(false).service_generator(),

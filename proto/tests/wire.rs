@@ -113,3 +113,10 @@ fn spec_is_unchanged_by_the_wire_format() {
     let decoded = ClusterSpec::decode(ClusterSpec::from(&spec).encode_to_vec().as_slice()).unwrap();
     assert_eq!((decoded.to_json(), decoded.read()), (json, spec));
 }
+
+#[test]
+fn messages_that_a_cluster_file_repeats_take_at_most_500_bytes() {
+    use muster_proto::cluster::v1::{AddonSpec, ManagedFile, NamedNode, Pool};
+    let sizes = [size_of::<Pool>(), size_of::<NamedNode>(), size_of::<AddonSpec>(), size_of::<ManagedFile>()];
+    assert!(sizes.iter().all(|bytes| *bytes <= 500), "{sizes:?}: box fields in proto/generate/build.rs");
+}

@@ -8,6 +8,7 @@ pub mod admin;
 pub mod caller;
 pub mod fleet_clock;
 pub mod in_process_client;
+pub mod limiter;
 pub mod listener;
 pub mod middleware;
 pub mod peers;

@@ -266,7 +266,9 @@ impl Running {
         // it was down can renew it locally.
         state_watcher::load_keys(&self.server, &self.own);
         let listeners::Sockets { machines, users, discovery, dashboard } = sockets;
-        let listen = listeners::Listen { server: &self.server, identity: self.own.cell(), shutdown: &self.shutdown };
+        let limiter = crate::api::limiter::Limiter::new(self.server.store.clone());
+        let listen =
+            listeners::Listen { server: &self.server, identity: self.own.cell(), limiter, shutdown: &self.shutdown };
         self.spawn(self.own.clone().renew(self.server.clone()));
         // Start this listener first, so that users can see which servers this one is waiting for.
         // Their other calls block until it is serving.
@@ -359,7 +361,9 @@ impl Running {
         self.spawn(background::take_backups(server.clone(), config.backups.clone()));
         self.spawn(controller::run(server.clone()));
         self.spawn(kubernetes::run(server.clone()));
-        self.spawn(crate::power::run(server.clone()));
+        self.spawn(crate::power::run(server.clone(), |server, id| {
+            Box::pin(crate::kubernetes::etcd::refresh(server, id))
+        }));
         self.spawn(membership::run(server.clone(), config.server.promote_after.duration()));
         self.spawn(consistency_check::run(group.store.clone(), *id));
         // This task is not cancelled at shutdown, so that it can flush the remaining history.

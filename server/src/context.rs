@@ -46,7 +46,7 @@ pub struct Server {
     pub store: StateStore,
     /// Older events and audit records, which the state no longer holds.
     pub history: History,
-    /// The rate limits of users and nodes.
+    /// The rate limits of nodes' reports and of sign-ins.
     pub budgets: budgets::Budgets,
     /// The fleet's current CA certificates.
     pub anchors: CurrentAnchors,

@@ -89,7 +89,6 @@ struct BrowserSession {
     /// The name that all of a person's sign-ins share.
     principal: String,
     scope: UserScope,
-    channel: Channel,
     actions: Actions,
     fleet_cache: Arc<LiveCache>,
     over: CancellationToken,
@@ -166,8 +165,8 @@ impl DashboardSessions {
         let left = Duration::from_millis(user.not_after_ms.saturating_sub(server.store.clock_ms()));
         let (ttl, over) = (SESSION_TTL.min(left), CancellationToken::new());
         let (channel, (actions, action_queue)) = (in_process.channel(&user), queue());
-        let (sessions, own) = (self.clone(), channel.clone());
-        thread.spawn_pinned(move || perform(Rc::new(sessions.client_for(&own)), action_queue));
+        let sessions = self.clone();
+        thread.spawn_pinned(move || perform(Rc::new(sessions.client_for(&channel)), action_queue));
         let scope = server.store.read(|state| state.scope_of_user(user.spiffe.id()));
         let principal = server.store.read(|state| state.principal_of(user.spiffe.id()));
         let mut signed_in = self.0.signed_in.lock();
@@ -176,8 +175,7 @@ impl DashboardSessions {
         let fleet_cache = fleet_cache.unwrap_or_else(|| Arc::new(self.start_cache(scope.clone())));
         signed_in.fleet_caches.insert(scope.clone(), Arc::downgrade(&fleet_cache));
         let (watched, _over) = (user.clone(), over.clone().drop_guard());
-        let browser =
-            BrowserSession { user, principal, scope, channel, actions, fleet_cache, over: over.clone(), _over };
+        let browser = BrowserSession { user, principal, scope, actions, fleet_cache, over: over.clone(), _over };
         let cookie = signed_in.browsers.insert(Instant::now() + ttl, browser)?;
         drop(signed_in);
         tokio::spawn(self.clone().end(watched, ttl, over));
@@ -215,8 +213,8 @@ impl DashboardSessions {
     /// cancelled when the session ends.
     fn any_session_client(&self, scope: &UserScope) -> Option<(Fleet, CancellationToken)> {
         let signed_in = self.0.signed_in.lock();
-        let BrowserSession { channel, over, .. } = signed_in.browsers.all().find(|it| it.scope == *scope)?;
-        Some((self.client_for(channel), over.clone()))
+        let BrowserSession { user, over, .. } = signed_in.browsers.all().find(|it| it.scope == *scope)?;
+        Some((self.client_for(&self.0.in_process.shared_channel(user)), over.clone()))
     }
 
     /// Returns a fleet client that sends its calls over `channel`.

@@ -6,5 +6,6 @@ mod connection;
 pub(crate) mod kubernetes;
 mod redfish;
 mod task;
+pub(crate) mod wire;
 
-pub use task::run;
+pub use task::{RefreshEtcd, run};

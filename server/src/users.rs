@@ -4,3 +4,4 @@ pub(crate) mod api;
 pub mod certificate;
 pub mod cluster_certificate;
 pub mod lockout_check;
+pub(crate) mod wire;

@@ -112,8 +112,10 @@ test_reboot() {
   check_eventually 120 "Muster has lost the API" 1 count '^APIAccess False' conditions
   check_eventually 60 "the agent reports the outage" yes describe_matches n1 'kube-apiserver is stopped'
   check_fails "a reboot that stops the only etcd member is refused" muster node reboot n1 --yes
-  check_output 'add --force'
-  check_succeeds "it is accepted with --force" muster node reboot n1 --force --yes --timeout 6m
+  check_output 'add --allow-quorum-loss'
+  check_fails "--force does not change that" muster node reboot n1 --force --yes
+  check_output 'add --allow-quorum-loss'
+  check_succeeds "it is accepted with --allow-quorum-loss" muster node reboot n1 --allow-quorum-loss --yes --timeout 6m
   check_eventually 180 "the machine reboots" yes has_rebooted n1 "$boot"
   check_succeeds "the cluster recovers" wait_until_ready
   check "no cordon is left" "$(cordons)" /

@@ -6,9 +6,14 @@
 BMC_PYTHON=${BMC_PYTHON:-$TOP/target/sushy/bin}
 
 # Adds a system that is off, and its row to $WORK/bmcs.csv. Standard input is the body of its program, a shell script.
+# After a power-on, the body runs only once $WORK/slow-boot does not exist.
 add_bmc() { # NAME UUID
   mkdir -p "$WORK/bmc"
-  { echo '#!/bin/bash'; cat; } >"$WORK/bmc/$1"
+  cat >"$WORK/bmc/$1" <<END
+#!/bin/bash
+while [ "\$1" = on ] && [ -e $WORK/slow-boot ]; do sleep 0.5; done
+$(cat)
+END
   chmod +x "$WORK/bmc/$1"
   echo "{'uuid': '$2', 'name': '$1', 'power_state': 'Off', 'external_notifier': True, 'nics': []}," >>"$WORK/bmc/systems"
   [ -e "$WORK/bmcs.csv" ] || echo name,bmc >"$WORK/bmcs.csv"
@@ -46,3 +51,12 @@ END
   retry 60 muster get clusters
   muster node bmc import "$WORK/bmcs.csv" --username muster --password-file "$directory/password" --yes
 }
+
+# Uploads the OS image `unused`, for machines that cannot boot from the network.
+upload_unused_image() {
+  local file
+  mkdir "$WORK/image"
+  for file in vmlinuz initrd.img disk.raw.zst; do echo "$file" >"$WORK/image/$file"; done
+  muster os-image upload unused "$WORK/image" --arch amd64
+}
+last_operation() { muster operation list -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE

@@ -9,7 +9,7 @@
 #   garbage-collection   under disk pressure the kubelet deletes an unused image, but none of the bundle's
 #   power-cut            the worker returns after a power cut
 #   addon                an add-on is refused until a replaced bundle has its image, which the nodes import without a drain
-#   runtime              a replaced bundle updates containerd and runc on one node after another, without a reboot or an upgrade
+#   runtime              on request, a replaced bundle updates containerd and runc on one node after another, without a reboot or an upgrade
 #   upgrade              a second bundle upgrades the cluster to 1.34.3, and containerd to its next major version
 #   behind               a worker that has 1.33.4 installed joins at the cluster's version; needs `upgrade`
 #   runtime-config       an unusable containerd configuration stops the installation until the pool allows its replacement
@@ -179,8 +179,10 @@ test_runtime() {
   boot=$(boot_id n4)
   muster bundle upload "$WORK/runtime.tar" --replace
   rm -r "$mirror" "$WORK"/{containerd,runtime.tar}
-  require 30 "a patch starts by itself" last_patch '.id // error'
-  check_succeeds "it completes" muster operation wait "$(last_patch .id)" --timeout 10m
+  check_consistently 15 "no patch starts by itself" null last_patch .id
+  capture muster cluster describe lab
+  check_output 'muster node patch --runtime'
+  check_succeeds "a requested patch completes" muster node patch "${PLANES[@]}" "${WORKERS[@]}" --runtime --yes --timeout 10m
   for name in "${PLANES[@]}" "${WORKERS[@]}"; do check "$name runs the new containerd, and has the new runc" "$(marks "$name")" "replaced replaced"; done
   check "n4 was drained, and has not rebooted" "$(count 'n4.*draining the node: patch' muster events) $(boot_id n4) $(cordons)" "1 $boot /"
   check_service_by_name n4

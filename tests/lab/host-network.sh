@@ -181,7 +181,7 @@ test_stale() {
 test_rules() {
   edit "$PORT"'."routing-policy" = [{ to: "10.244.0.0/16", table: 254 }, { from: "{address}", table: 100 }]'
   capture roll_out
-  check_output 'routing-policy: each rule needs a .priority.'
+  check_output 'each rule needs a .priority.'
   edit "$PORT"'."routing-policy" |= (.[0].priority = 100 | .[1].priority = 200)'
   check_succeeds "rules with priorities are rolled out" roll_out
   tables() { node exec n2 ip -4 rule | awk '/proto static/ { print $1, $(NF - 2) }' | xargs; }

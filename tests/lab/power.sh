@@ -6,10 +6,12 @@
 #   restore         A restore from before the fence gets the taint, and one from during the fence loses it after `unfence`
 #   rollout         A rollout waits for a fenced worker, and completes after `unfence`
 #   control-plane   A restore that follows the fence of the control plane waits for its silence. `unfence --now` needs no API
+#   blocked-drain   A drain waits for a replica on a worker whose kubelet hangs. The restart of that kubelet does not wait for the drain
 #   reinstall       A BMC that refuses its password, or a pause, prevents the removal. A machine that boots from its disk is not approved
+#   pool            Both workers are reinstalled with one command. The second stays in the cluster while the first is away
 #   remove          A fenced worker is removed without a confirmation that it is off. Once it serves another cluster, the first cannot power it off
 set -euo pipefail
-SECTIONS=(fence restore rollout control-plane reinstall remove)
+SECTIONS=(fence restore rollout control-plane blocked-drain reinstall pool remove)
 # shellcheck source=tests/lab/sections.sh
 . "$(dirname "$0")/sections.sh"
 # shellcheck source=tests/lab/lab.sh
@@ -27,7 +29,6 @@ power() { muster node power status "$1" -o json | jq -r '.items[0].powerState'; 
 taint() { kubectl get node "$1" -o 'jsonpath={.metadata.name}:{.spec.taints[?(@.key=="node.kubernetes.io/out-of-service")].effect}'; }
 database() { kubectl get pod db-0 -o 'jsonpath={.spec.nodeName} {.status.phase}'; }
 ready() { kubectl get node "$1" -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}'; }
-last_operation() { muster operation list -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE
 is_on() { node root "$1" >/dev/null 2>&1; }
 
 test_fence() {
@@ -88,7 +89,9 @@ test_rollout() {
 test_control-plane() {
   local number
   number=$(take_snapshot)
-  muster node fence n1 --yes --no-wait
+  check_fails "the fence of the running, only etcd member is refused at once" muster node fence n1 --yes --no-wait
+  check_output 'etcd would lose its quorum.*--allow-quorum-loss'
+  muster node fence n1 --allow-quorum-loss --yes --no-wait
   is_fenced() { muster get nodes n1 -o json | jq -e .fenced; }
   require 60 "the control plane is fenced" is_fenced
   check_fails "a restore lacks only a machine" muster cluster restore lab --snapshot "$number" --dry-run
@@ -98,13 +101,48 @@ test_control-plane() {
   wait_until_healthy 180
 }
 
+test_blocked-drain() {
+  ready_replicas() { kubectl get statefulset replicated -o 'jsonpath={.status.readyReplicas}'; }
+  kubectl apply -f - <<END
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: replicated }
+spec:
+  replicas: 2
+  podManagementPolicy: Parallel
+  selector: { matchLabels: { app: replicated } }
+  template:
+    metadata: { labels: { app: replicated } }
+    spec:
+      terminationGracePeriodSeconds: 1
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: replicated } } }]
+      volumes: [{ name: flags, hostPath: { path: /run/replica, type: DirectoryOrCreate } }]
+      containers:
+        - name: replica
+          image: $(tools_image)
+          command: [sh, -c, "sleep 3600"]
+          volumeMounts: [{ name: flags, mountPath: /flags }]
+          readinessProbe: { exec: { command: [sh, -c, "[ ! -e /flags/catching-up ]"] }, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 1 }
+END
+  kubectl create poddisruptionbudget replicated --selector app=replicated --max-unavailable 1
+  check_eventually 120 "both replicas are ready" 2 ready_replicas
+  node exec n3 touch /run/replica/catching-up
+  check_eventually 30 "the replica on n3 is catching up" 1 ready_replicas
+  muster node reboot n2 --yes --no-wait
+  check_eventually 90 "the drain of n2 waits for it" 1 count 'may not be evicted' muster get nodes n2
+  node exec n3 sh -c 'systemctl kill --signal STOP kubelet; rm /run/replica/catching-up'
+  check_eventually 120 "n3 is not Ready" Unknown ready n3
+  muster node restart-kubelet n3 --yes --no-wait
+  check_eventually 60 "the kubelet of n3 is restarted" True ready n3
+  check_succeeds "the restart succeeds" muster operation wait "$(last_operation kubelet-restart)" --timeout 2m
+  check_succeeds "the reboot of n2 then succeeds" muster operation wait "$(last_operation reboot)" --timeout 5m
+  kubectl delete statefulset/replicated poddisruptionbudget/replicated
+  wait_until_healthy 180
+}
+
 test_reinstall() {
-  local file
-  mkdir "$WORK/image"
-  for file in vmlinuz initrd.img disk.raw.zst; do echo "$file" >"$WORK/image/$file"; done
-  muster os-image upload unused "$WORK/image" --arch amd64
-  edit_spec '.pools[].install.osImage = "unused"'
-  roll_out
   check_fails "the last control plane is refused" muster node reinstall n1 --yes
   check_output 'control.plane'
   mv "$WORK/bmc/users"{,.kept} && touch "$WORK/bmc/users"
@@ -121,6 +159,29 @@ test_reinstall() {
   check_clean n3
   muster node approve "$(waiting_id n3)" --pool worker --name n3 --yes
   muster wait cluster/lab --for workers=2 --timeout 3m
+}
+
+test_pool() {
+  local first
+  workers() { kubectl get nodes -l '!node-role.kubernetes.io/control-plane' -o json | jq -r '[.items[] | .metadata.name, .spec.unschedulable // empty] | join(" ")'; }
+  machines_off() { local name; for name in n2 n3; do is_on "$name" || echo "$name"; done; }
+  kubectl create deployment shop --image "$(image pause)" --replicas 4
+  kubectl rollout status deployment/shop --timeout 2m
+  touch "$WORK/slow-boot"
+  muster node reinstall n2 n3 --yes --no-wait
+  check_eventually 180 "one worker is powered off" 1 count . machines_off
+  first=$(machines_off)
+  check_consistently 60 "the other stays in the cluster, and schedulable" "$(tr 23 32 <<<"$first")" workers
+  check_eventually 60 "it runs the workload" 4 kubectl get deployment shop -o 'jsonpath={.status.readyReplicas}'
+  capture muster status
+  check_output "$first has not returned from its reinstall"
+  muster operation cancel "$(last_operation reinstall)" --yes
+  rm "$WORK/slow-boot"
+  require 90 "the first enrols again" waiting_id "$first"
+  muster node approve "$(waiting_id "$first")" --pool worker --name "$first" --yes
+  muster wait cluster/lab --for workers=2 --timeout 3m
+  kubectl delete deployment shop
+  wait_until_healthy 180
 }
 
 test_remove() {
@@ -140,13 +201,14 @@ test_remove() {
   muster cluster apply -f "$WORK/dev.yaml"
   muster node approve "$(waiting_id n3)" --cluster dev --pool cp --name d1 --yes
   check_fails "the first cluster cannot power it off" muster node power off n3 --cluster lab --yes --timeout 1m
-  check_output 'is now another node'
+  check_output 'binding of its BMC is suspended, because its hardware was approved under another name'
   check "it is still on" "$(is_on n3 && echo on)" on
 }
 
 section "three machines that are off"
 machines n1 n2 n3
 serve
+upload_unused_image
 for name in n1 n2 n3; do add_container_bmc "$name" "$(uuid "$name")"; done
 cat >"$WORK/given.yaml" <<END
 apiVersion: muster/v1
@@ -156,8 +218,8 @@ spec:
   kubernetes: { version: $KUBERNETES, endpoint: "192.0.2.11:6443" }
   addons: [{ name: network-plugin, files: [network-plugin.yaml] }]
   pools:
-    - { name: cp, role: control-plane, nodes: [$(row n1)] }
-    - { name: worker, role: worker, nodes: [$(row n2), $(row n3)] }
+    - { name: cp, role: control-plane, install: { osImage: unused }, nodes: [$(row n1)] }
+    - { name: worker, role: worker, install: { osImage: unused }, nodes: [$(row n2), $(row n3)] }
 END
 apply "$WORK/given.yaml"
 start_bmcs

@@ -18,20 +18,6 @@ set -euo pipefail
 SECOND_MAC=52:54:00:00:01:21 DISK_SIZE=5G
 LINKS=(-netdev 'socket,id=net,udp=127.0.0.1:7000,localaddr=127.0.0.1:7010' -netdev 'socket,id=net2,udp=127.0.0.1:7001,localaddr=127.0.0.1:7011')
 
-# Deletes the files for hardware that the VM lacks. Under emulation, it would take minutes to download and verify them.
-trim_disk() {
-  rm -r "$ROOT"/usr/lib/firmware/* "$ROOT"/boot/initrd.img-* \
-    "$ROOT"/usr/lib/modules/*/kernel/{sound,drivers/{gpu,infiniband,media,net/ethernet,net/wireless}}
-  sync -f "$ROOT"
-  fstrim "$ROOT"
-}
-upload_image() {
-  create_patchable_disk 450 trim_disk
-  zstd -q -1 --rm "$WORK/system.disk" -o "$WORK/disk.raw.zst"
-  cp "$OS_IMAGE"/{vmlinuz,initrd.img} "$WORK/"
-  muster os-image upload debian "$WORK"
-  rm "$WORK"/{vmlinuz,initrd.img,disk.raw.zst}
-}
 # Starts the VM with these disks, in this boot order.
 power_on() { # network|disk SERIAL…
   local serial disks=() order=1 pxe=
@@ -67,7 +53,8 @@ section "prepare the rack"
 build_image
 machines n1 n2
 serve
-upload_image
+upload_trimmed_image
+rm "$WORK/system.disk"
 serve_repository
 create_firmware_and_link
 background "$HERE/switch.py" >"$WORK/switch.log" 2>&1

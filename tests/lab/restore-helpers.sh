@@ -42,12 +42,16 @@ pending_id() { # HOST
 }
 
 back_up_fleet() { rm -f "$WORK/fleet.muster"; muster backup "$WORK/fleet.muster" --key-file "$WORK/backup.key"; }
-# Replaces the server with one from `back_up_fleet`, and approves the machines again. The cluster stays paused.
-restore_fleet() { # CONTROL-PLANE… WORKER
-  local name
+# Replaces the server with one from `back_up_fleet`.
+replace_server() {
   node down s1
   server_host s1
   muster server init --restore "$WORK/fleet.muster" --key-file "$WORK/backup.key"
+}
+# Replaces the server with one from `back_up_fleet`, and approves the machines again. The cluster stays paused.
+restore_fleet() { # CONTROL-PLANE… WORKER
+  local name
+  replace_server
   for name; do retry 240 pending_id "$name"; done
   muster node approve --returned --yes
   for name in "${@:1:$#-1}"; do

@@ -81,16 +81,13 @@ restore_and_undo() {
   muster cluster pause lab
   check_consistently 50 "the pause holds back the other nodes" 1 nodes_with_overlap "${PLANES[@]}" "${WORKERS[@]}"
 
-  check_fails "a restore reports the joins that wait" muster_within 6m cluster restore lab --snapshot "$SNAPSHOT" --on n1 --yes
-  check_output 'is restored, but.*has not joined' rotate-ca
+  check_succeeds "a restore completes" muster_within 10m cluster restore lab --snapshot "$SNAPSHOT" --on n1 --yes
   forget_writes_since "$SNAPSHOT_TIME"
   check_succeeds "the cluster is resumed" muster cluster resume lab
-  check "etcd has only the restored member" "$(members)" n1
-  check "it trusts both CAs" "$(nodes_with_overlap n1)" 1
+  check "etcd has all its members" "$(members)" "n1 n2 n3"
+  check "they trust both CAs" "$(nodes_with_overlap "${PLANES[@]}")" 3
 
   check_succeeds "the rotation continues" rotate_cluster lab --until reissue
-  # The other control planes are stopped until the rotation ends.
-  local PLANES=(n1)
   save_credentials retired-combined
   check_credentials original accepted
   check "the workers trust both CAs" "$(nodes_with_overlap "${WORKERS[@]}")" 2
@@ -108,7 +105,6 @@ test_combined() {
   check "the restore and the reissue pass ran to their end" "$SECTION_STATUS" 0
   [ "$SECTION_STATUS" = 0 ] || muster cluster resume lab || true
   check_succeeds "the rotation is undone" rotate_cluster lab --undo
-  check_eventually 240 "the other control planes join" "n1 n2 n3" members
 
   wait "$second" || status=$?
   sed 's/^/second: /' "$WORK/second.log"

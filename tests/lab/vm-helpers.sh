@@ -131,6 +131,21 @@ create_patchable_disk() { # MORE-MIB [FUNCTION]
   rm -r "$WORK/kernel"
   return $status
 }
+# Deletes the files for hardware that the VM lacks. Under emulation, it would take minutes to download and verify them.
+trim_disk() {
+  rm -r "$ROOT"/usr/lib/firmware/* "$ROOT"/boot/initrd.img-* \
+    "$ROOT"/usr/lib/modules/*/kernel/{sound,drivers/{gpu,infiniband,media,net/ethernet,net/wireless}}
+  sync -f "$ROOT"
+  fstrim "$ROOT"
+}
+# Uploads the OS image `debian`, which has Kubernetes. Its disk remains as $WORK/system.disk.
+upload_trimmed_image() {
+  create_patchable_disk 450 trim_disk
+  zstd -q -1 "$WORK/system.disk" -o "$WORK/disk.raw.zst"
+  cp "$OS_IMAGE"/{vmlinuz,initrd.img} "$WORK/"
+  muster os-image upload debian "$WORK"
+  rm "$WORK"/{vmlinuz,initrd.img,disk.raw.zst}
+}
 
 # Publishes a kernel, and a version of the package that depends on it.
 publish_kernel() { # VERSION RELEASE INITRAMFS

@@ -9,12 +9,16 @@ mod attached;
 pub mod call;
 mod certified;
 
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, Result};
 use muster_agent::clients::connection::connect_server;
+use muster_proto::Connector;
 use muster_trust::{Anchor, TlsIdentity, client_config};
-use tonic::transport::Channel;
+use tokio::net::TcpSocket;
+use tokio_rustls::TlsConnector;
+use tonic::transport::{Channel, Endpoint};
 
 use crate::{MEDIUM_TIMEOUT, Server};
 
@@ -62,6 +66,33 @@ async fn with_timeout<T>(what: &str, answer: impl Future<Output = T>) -> Result<
 /// Fails if the server is unreachable or rejects the identity during the handshake.
 pub async fn connect(server: &Server, listener: Listener, identity: Option<TlsIdentity>) -> Result<Channel> {
     connect_to_port(server, listener.port(), identity).await
+}
+
+/// Returns a channel to `listener` from the loopback address `from`, which connects at its first call and
+/// reconnects. `window` is the HTTP/2 window of each stream in bytes; with 0, no response's body arrives.
+///
+/// # Errors
+/// Fails if the server's pin cannot be read, or `identity` is invalid.
+pub fn channel_from(
+    from: Ipv4Addr,
+    server: &Server,
+    listener: Listener,
+    identity: Option<TlsIdentity>,
+    window: u32,
+) -> Result<Channel> {
+    let tls = TlsConnector::from(Arc::new(client_config(Anchor::Pin(user_pin(server)?), None, identity)?));
+    let (to, name) = ((server.address(), listener.port()), rustls_pki_types::ServerName::try_from("server.muster")?);
+    let connector = Connector::new(move |_| {
+        let (tls, name) = (tls.clone(), name.clone());
+        async move {
+            let socket = TcpSocket::new_v4()?;
+            socket.bind((from, 0).into())?;
+            let stream = socket.connect(to.into()).await?;
+            stream.set_nodelay(true)?;
+            tls.connect(name, stream).await
+        }
+    });
+    Ok(connector.connect_lazy(&Endpoint::from_static("http://server.muster").initial_stream_window_size(window)))
 }
 
 /// Connects to the peer port of `server` with the key and certificate read from the disk of

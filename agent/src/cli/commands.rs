@@ -220,7 +220,7 @@ pub(super) async fn plan(args: RunArgs, build: Build) -> ExitCode {
 
 async fn render_plan(args: &RunArgs, settings: &Settings) -> Result<Option<String>, Error> {
     let keyring = Keyring::open(&settings.state_dir)?;
-    let Some(identity) = keyring.identity()? else {
+    let Some(identity) = keyring.identity()?.filter(crate::identity::Identity::is_certified) else {
         return Ok(None);
     };
     let progress = JournalFile::in_dir(&settings.state_dir).load()?.join_progress();
@@ -229,7 +229,7 @@ async fn render_plan(args: &RunArgs, settings: &Settings) -> Result<Option<Strin
     let preflight = executor(args, settings, CancellationToken::new()).preflight(progress, None).await;
     let message = first_instruction(settings, &keyring, &identity, &preflight).await?;
     let instruction = wire::instruction(message).map_err(|error| Error::Failed { message: error.to_string() })?;
-    let sealing = keyring.sealing()?;
+    let sealing = keyring.sealing(identity.key)?;
     let mut text = show_instruction(&instruction);
     for step in &instruction.steps {
         let Some(sealed) = &step.payload else {

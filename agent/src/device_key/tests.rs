@@ -6,7 +6,7 @@ use std::os::unix::net::UnixListener;
 
 use super::*;
 
-const SUBJECT: Subject<'static> = Subject::Renewal { certificate: b"c", csr: b"r" };
+const SUBJECT: Subject<'static> = Subject::Renewal { certificate: b"c", csr: b"r", sealing_key: b"s" };
 
 #[test]
 fn tpm_key_template_is_stable_across_releases() {

@@ -30,6 +30,13 @@ impl Identity {
         Ok(next)
     }
 
+    /// Records that the configured `pin` belongs to this fleet, if its root CA has been rotated since.
+    pub fn remember_pin(&mut self, pin: Pin) {
+        if !self.matches_pin(pin) {
+            self.former_pins.insert(pin.to_string());
+        }
+    }
+
     /// Checks whether the certificate was issued under a root CA that has since been rotated.
     pub fn has_outdated_root(&self) -> bool {
         let issued_under = self.chain().ok().and_then(|chain| Pin::of_certificate(chain.last()?).ok());

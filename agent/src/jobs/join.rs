@@ -31,6 +31,7 @@ use crate::jobs::kubeadm::{
     kubelet_certificate, logs, membership,
 };
 use crate::jobs::reset::{pod_network, preserved_files};
+use crate::jobs::update::pki::files::DesiredPki;
 use crate::jobs::{Job, JobReporter};
 use crate::preflight::{JoinProgress, Requirements};
 use crate::report::{EtcdMembers, Failure, JobResult, Observations, Tristate};
@@ -203,6 +204,8 @@ impl Kubeadm {
         scrubber: &Scrubber,
         reporter: &JobReporter,
     ) -> Result<Option<Observations>, Diagnosis> {
+        // A resumed call may wait for the controller manager.
+        self.complete_pki(job)?;
         for arguments in calls {
             let left = deadline.saturating_duration_since(Instant::now());
             match call::kubeadm(self.host.as_ref(), arguments, left, &job.stop, scrubber, reporter).await {
@@ -211,7 +214,18 @@ impl Kubeadm {
                 CallOutcome::Failed(diagnosis) => return Err(diagnosis),
             }
         }
+        self.complete_pki(job)?;
         self.confirm_etcd_voter(job.kind).await.map(Some)
+    }
+
+    /// Adapts kubeadm's files to the CA rotation that the payload describes, if any.
+    fn complete_pki(&self, job: &Job) -> Result<(), Diagnosis> {
+        match DesiredPki::of(&job.payload).map(|pki| pki.complete_join(self.host.as_ref())) {
+            Some(Err(JobResult::Failed(Failure { cause, message, .. }))) => {
+                Err(Diagnosis { cause, message, phase: Some("control-plane-prepare".to_owned()) })
+            }
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Finishes an interrupted worker join whose Node is already registered. Sets the Node's CRI

@@ -47,6 +47,7 @@ impl Kubeadm {
         let mut report = description::describe(host);
         runtime::inspect(host, &requirements, &mut report).await;
         report.findings = Box::pin(joined::findings(host, &requirements, &report)).await;
+        joined::add_kubelet_trust_to(host, &mut report);
         report
     }
 
@@ -115,6 +116,9 @@ impl Kubeadm {
             let findings = Box::pin(joined::findings(host, &requirements, &report)).await;
             let (cri_socket, container_runtime) = (report.cri_socket.clone(), report.container_runtime.clone());
             *reported = Preflight { container_runtime, cri_socket, findings, ..description };
+            joined::add_kubelet_trust_to(host, &mut reported);
+            report.ca_pins.clone_from(&reported.ca_pins);
+            report.has_foreign_kubelet_certificate = reported.has_foreign_kubelet_certificate;
             report.findings.extend(reported.findings.iter().cloned().chain(manifest_copy_finding(&report)));
             report.sandbox_image =
                 Box::pin(machine::sandbox_image(host, &requirements, &report)).await.unwrap_or_default();

@@ -107,7 +107,8 @@ impl Session {
     }
 
     fn upload(&self) -> Option<Upload> {
-        let sealing = muster_trust::sealing::SealingPrivateKey::from_bytes(self.sealing.to_bytes().as_slice()).ok()?;
+        let current = self.renewed_sealing.as_ref().unwrap_or(&self.sealing);
+        let sealing = muster_trust::sealing::SealingPrivateKey::from_bytes(current.to_bytes().as_slice()).ok()?;
         Some(Upload { channel: self.link.as_ref()?.channel.clone(), sealing })
     }
 

@@ -108,7 +108,7 @@ impl<'a> EnrolmentClient<'a> {
             certificate: chain.first().map(|leaf| leaf.to_vec()).unwrap_or_default(),
             key: agent.keyring.key(number)?,
             number,
-            sealing_public_key: agent.keyring.sealing()?.public().as_bytes().to_vec(),
+            sealing_public_key: agent.keyring.sealing(number)?.public().as_bytes().to_vec(),
             tpm_timeouts: AtomicU32::new(0),
             tls: config(verifier.clone())?,
             tls_at_any_time: config(verifier.at_any_time())?,
@@ -314,7 +314,7 @@ impl<'a> EnrolmentClient<'a> {
         let token = self.token.as_ref().filter(|_| wrong_clock.is_none() && !waits_for_tpm);
         let wrong_clock = wrong_clock.unwrap_or_default();
         let refused_token = if token.is_some() { String::new() } else { self.refused_token.clone() };
-        let (was_node, was_attempt) = self.agent.last_node().map_err(protocol_error)?;
+        let facts = Facts { wrong_clock, refused_token, ..self.agent.enrolment_facts().map_err(protocol_error)? };
         let statement = proto::Statement {
             nonce: challenge.nonce,
             fleet: challenge.fleet,
@@ -322,7 +322,7 @@ impl<'a> EnrolmentClient<'a> {
             device_key: device.proof().map(wire::device_key),
             sealing_public_key: self.sealing_public_key.clone(),
             certificate: self.certificate.clone(),
-            facts: Some(Facts { was_node, was_attempt, wrong_clock, refused_token, ..self.agent.facts.clone() }.into()),
+            facts: Some(facts.into()),
         }
         .encode_to_vec();
         let signature = statement::sign(self.key.pkcs8(), &statement).map_err(protocol_error)?;
@@ -365,6 +365,7 @@ impl<'a> EnrolmentClient<'a> {
             &issued.certificate_chain,
             root,
         );
+        identity.remember_pin(self.agent.settings.pin);
         identity.node_urls = issued.node_urls;
         identity.enrolment_urls = issued.enrolment_urls;
         let chain = identity.chain().map_err(protocol_error)?;

@@ -123,6 +123,11 @@ struct StoredEntry {
 }
 
 impl Journal {
+    /// Returns the join attempt as the machine's facts state it.
+    pub(super) fn claimed_attempt(&self) -> u16 {
+        self.attempt.try_into().unwrap_or(u16::MAX)
+    }
+
     /// Serialises the journal to its on-disk JSON form.
     pub fn to_json(&self) -> Vec<u8> {
         let stored = StoredJournal {

@@ -14,6 +14,7 @@ use super::status::StatusFile;
 use super::{Agent, Session, SessionEnd, enrol};
 use crate::device_key::DeviceKey;
 use crate::executor::Executor;
+use crate::facts::Facts;
 use crate::identity::{Identity, Keyring};
 use crate::jobs::os_install::Installer;
 use crate::settings::Settings;
@@ -70,7 +71,7 @@ impl Agent {
             let stored = self.keyring.identity()?;
             let is_of_fleet = stored.as_ref().is_some_and(|identity| identity.matches_pin(self.settings.pin));
             let identity = match stored {
-                Some(identity) if is_known && is_of_fleet => identity,
+                Some(identity) if is_known && is_of_fleet && identity.is_certified() => identity,
                 stored => tokio::select! {
                     // A token admits a machine only once. After its node is removed, it needs
                     // manual approval.
@@ -86,6 +87,10 @@ impl Agent {
                 _ if self.settings.is_trial => return Ok(Outcome::Stopped),
                 SessionEnd::NotThisNode => is_known = false,
                 SessionEnd::ClonedIdentity => self.keyring.delete_all()?,
+                SessionEnd::KeyCopied => {
+                    tracing::error!("another machine holds this node's keys; enrolling again with new ones");
+                    self.keyring.identity()?.iter().try_for_each(|identity| self.keyring.abandon_keys(identity))?;
+                }
             }
         }
     }
@@ -113,11 +118,17 @@ impl Agent {
         });
     }
 
-    /// Returns the machine's most recent node ID and that node's last join attempt. The ID is empty if
-    /// the machine has never enrolled.
-    pub(super) fn last_node(&self) -> Result<(String, u16), JournalError> {
+    /// Returns the machine's facts with its most recent node ID, and how far that node has come.
+    pub(super) fn enrolment_facts(&self) -> Result<Facts, JournalError> {
         let journal = JournalFile::in_dir(&self.settings.state_dir).load()?;
-        Ok((journal.node, journal.attempt.try_into().unwrap_or(u16::MAX)))
+        let applied = self.executor.applied_revisions();
+        Ok(Facts {
+            join_attempt: journal.claimed_attempt(),
+            was_node: journal.node,
+            key_revision: applied.control_plane_pki.max(applied.kubelet_pki),
+            generation: applied.generation,
+            ..self.facts.clone()
+        })
     }
 
     /// Stops the control plane that this machine ran as the node `id`, which a restore superseded at

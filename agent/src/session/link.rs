@@ -199,14 +199,24 @@ pub(super) struct Dialler {
     offset: usize,
     tries: u32,
     rejections: u32,
+    /// Whether the last attempt ended because another connection replaced the agent's.
     was_taken_over: bool,
+    /// Whether that has happened since the agent last had a stream.
+    reports_takeover: bool,
 }
 
 impl Default for Dialler {
     fn default() -> Self {
         // Start at random servers to spread the fleet's agents across them.
         let order = ServerOrder::new(random_byte(), random_byte());
-        Self { order, offset: usize::from(random_byte()), tries: 0, rejections: 0, was_taken_over: false }
+        Self {
+            order,
+            offset: usize::from(random_byte()),
+            tries: 0,
+            rejections: 0,
+            was_taken_over: false,
+            reports_takeover: false,
+        }
     }
 }
 
@@ -216,6 +226,7 @@ impl Dialler {
         self.order.record_success(random_byte());
         self.tries = 0;
         self.rejections = 0;
+        self.reports_takeover = false;
     }
 
     /// Records a failed connection attempt or a lost connection.
@@ -223,6 +234,7 @@ impl Dialler {
         self.tries = self.tries.saturating_add(1);
         self.rejections = self.rejections.saturating_add(u32::from(error.is_rejection()));
         self.was_taken_over = error.has_reason("TakenOver");
+        self.reports_takeover |= self.was_taken_over;
         tracing::debug!(%error, tries = self.tries, "connection attempt failed");
     }
 
@@ -243,8 +255,10 @@ impl Dialler {
             server: self.order.next(failed_tries, session.identity.node_urls.len(), urls.len()),
             offset: self.offset,
             needs_enrolment,
+            was_taken_over: self.reports_takeover,
             identity: session.identity.clone(),
             progress: session.phase.journal().join_progress(),
+            join_attempt: session.phase.journal().claimed_attempt(),
             kubernetes_version: session.phase.instruction().map(|instruction| instruction.kubernetes_version.clone()),
             unready_pods: session.readiness.unready.clone(),
             agent,
@@ -261,9 +275,11 @@ struct Dial {
     /// Whether to enrol again before connecting, to get a valid certificate and the current server
     /// addresses.
     needs_enrolment: bool,
+    was_taken_over: bool,
     agent: Agent,
     identity: Identity,
     progress: JoinProgress,
+    join_attempt: u16,
     kubernetes_version: Option<String>,
     unready_pods: Vec<String>,
 }
@@ -292,7 +308,7 @@ impl Dial {
         let preflight = Preflight { unready_pods: self.unready_pods, ..preflight };
         let Agent { facts, executor, instance, keyring, .. } = &self.agent;
         let config = tls(&self.identity, keyring)?;
-        let facts = self.agent.settings.refresh(facts.clone());
+        let facts = Facts { join_attempt: self.join_attempt, ..self.agent.settings.refresh(facts.clone()) };
         let mut hello = hello(
             &self.agent.settings,
             &facts,
@@ -301,6 +317,7 @@ impl Dial {
             executor.is_simulated(),
             *instance,
         );
+        hello.was_taken_over = self.was_taken_over;
         hello.log_position = stored_position(&self.agent.settings.state_dir);
         let link = attach(server, config, hello, &self.identity).await;
         Ok(Dialled {

@@ -1,4 +1,4 @@
-//! Renews the agent's certificate with a new key, which is written to disk before the request is
+//! Renews the agent's certificate with new keys, which are written to disk before the request is
 //! sent.
 
 use muster_proto::join::v1::RenewRequest;
@@ -10,6 +10,8 @@ use tonic::transport::Channel;
 use tracing::Instrument;
 
 use super::backoff::random_byte;
+use super::error::Error;
+use super::phase::Input;
 use super::{Agent, Event, Session, wire};
 use crate::host::clock::unix_ms;
 use crate::identity::{Identity, KeyError, RENEWAL_RETRY_DELAY, renew_at_ms};
@@ -73,24 +75,26 @@ impl Schedule {
     }
 }
 
-/// Generates a new key and requests an agent certificate for it. A retry after a crash reuses that
-/// key.
+/// Generates a new identity key and sealing key, and requests an agent certificate. A retry after a
+/// crash reuses those keys.
 ///
 /// If `may_make` is set, a machine without a TPM may also store a device key in its firmware. A
 /// device key identifies the machine across reboots.
 async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Identity) -> Result<Identity, String> {
     let (keyring, number) = (&agent.keyring, identity.key + 1);
     let key = keyring.key(number).map_err(|error| error.to_string())?;
+    let sealing = keyring.next_sealing(number).map_err(|error| error.to_string())?;
+    let sealing_public_key = sealing.public().as_bytes().to_vec();
     let csr_der = key.request().map_err(|error| error.to_string())?;
     let leaf = identity.chain().map_err(|error| error.to_string())?.into_iter().next().ok_or("no certificate")?;
     let device_key = agent
         .device_key
-        .sign(Subject::Renewal { certificate: &leaf, csr: &csr_der }, may_make)
+        .sign(Subject::Renewal { certificate: &leaf, csr: &csr_der, sealing_key: &sealing_public_key }, may_make)
         .await
         .proof()
         .map(wire::device_key);
     agent.device_key.release();
-    let request = RenewRequest { csr_der, generation: identity.generation, device_key };
+    let request = RenewRequest { csr_der, generation: identity.generation, device_key, sealing_public_key };
     let answer = JoinServiceClient::new(channel)
         .renew(request)
         .await
@@ -103,6 +107,35 @@ async fn renew(channel: Channel, agent: &Agent, may_make: bool, identity: &Ident
 }
 
 impl Session {
+    /// Starts a renewal at once, even after a failed one, because the server withholds secrets until then.
+    pub(super) fn renew_now(&mut self) {
+        self.clocks.renew.make_due();
+        self.clocks.renew.not_before = None;
+        if !self.agent.settings.is_trial {
+            self.renew_if_due();
+        }
+    }
+
+    /// Switches to the keys of a completed renewal, unless that would be unsafe now. The old keys stay valid until
+    /// the new ones are used, and the next renewal returns the same certificate.
+    pub(super) fn on_renewed(&mut self, identity: Identity) -> Result<(), Error> {
+        // Without a stream, an attempt to connect with the old key is in progress.
+        let is_current = self.link.is_some() && identity.key == self.identity.key + 1;
+        // An installation may have begun since the request.
+        if !is_current || !self.may_rotate_key() {
+            self.clocks.renew.mark_failed();
+            return Ok(());
+        }
+        tracing::info!(generation = identity.generation, "certificate renewed");
+        self.renewed_sealing = Some(self.agent.keyring.sealing(identity.key)?);
+        let fingerprint = self.agent.keyring.key(identity.key)?.fingerprint();
+        self.update_identity(identity)?;
+        self.agent.status.update(|now| now.key = fingerprint.to_string());
+        // Reconnect: the new certificate takes effect with its first use.
+        self.former_link = self.link.take();
+        self.step(Input::Detached)
+    }
+
     /// Starts a certificate renewal if one is due and possible. It ends with [`Event::Renewed`]. If the
     /// server wants it, a machine without a TPM first creates a key in its firmware, which identifies
     /// the machine across reboots.

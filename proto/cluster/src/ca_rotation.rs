@@ -72,6 +72,9 @@ pub struct PkiUpdate {
     pub keys: BTreeSet<SigningKey>,
     /// Whether the other nodes accept this node's credentials both before and after the update.
     pub has_overlap: bool,
+    /// Whether the cluster CA is being replaced without an overlap, so that no older bootstrap token or CSR may
+    /// obtain a certificate.
+    pub is_compromised: bool,
     /// The new cluster CA, signed by the old one, as PEM. Empty unless the API server must send it.
     pub cross_signed: String,
     /// The `sha256:…` pins of the cluster's retired CAs.

@@ -229,6 +229,12 @@ impl Settings {
         }
     }
 
+    /// Checks whether `other` differs from these settings in nothing but the host settings.
+    #[must_use]
+    pub fn equals_except_host(&self, other: &Self) -> bool {
+        Self { host: other.host.clone(), ..self.clone() } == *other
+    }
+
     /// Returns the local settings that the cluster file gives to the nodes with this role.
     #[must_use]
     pub fn of_role(&self, role: Role) -> &LocalSettings {

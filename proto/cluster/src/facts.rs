@@ -16,10 +16,9 @@ use crate::configuration::difference::Difference;
 use crate::configuration::encryption::{Encryption, KeyFingerprint};
 use crate::install::disk::Disk;
 use crate::{Selector, claim, is_default};
-use Identifies::{As, Host, No};
 use fields::{Value, fields};
 
-pub use fields::{Identifies, Row};
+pub use fields::Row;
 pub use placeholder::is_placeholder;
 pub use uuid::{is_same_uuid, uuid_key};
 
@@ -37,6 +36,8 @@ pub const FACTS_MAX: u64 = 16 * 1024;
 pub const KUBELET_DOWN: &str = "KubeletDown";
 /// The [`Finding::check`] reported when a joined machine's kubelet has no valid client certificate.
 pub const KUBELET_CERTIFICATE: &str = "KubeletCertificate";
+/// The [`Finding::check`] reported when a Node is not Ready, and its kubelet trusts none of the cluster's CAs.
+pub const FOREIGN_CA: &str = "ForeignCa";
 /// The [`Finding::check`] reported when a software RAID array of a joined machine lacks a disk.
 pub const DISK_DEGRADED: &str = "DiskDegraded";
 /// The [`Finding::check`] reported when a machine has been reset since it joined.
@@ -52,68 +53,73 @@ fields! {
     /// The self-reported identity and hardware of a machine. Unknown facts are empty.
     pub struct Facts {
         /// The kernel's host name.
-        hostname: String = ("Hostname", Host),
+        hostname: String = "Hostname",
         /// SMBIOS system UUID, lower case.
-        uuid: String = ("UUID", As("uuid")),
+        uuid: String = "UUID",
         /// The SMBIOS product serial number, or the device tree's serial number.
-        serial: String = ("Serial", As("serial")),
+        serial: String = "Serial",
         /// SMBIOS chassis asset tag.
-        asset: String = ("Asset", As("serial")),
+        asset: String = "Asset",
         /// SMBIOS board serial number.
-        board_serial: String = ("Board serial", As("serial")),
+        board_serial: String = "Board serial",
         /// SMBIOS system manufacturer.
-        manufacturer: String = ("Manufacturer", No),
+        manufacturer: String = "Manufacturer",
         /// The SMBIOS product name, or the device tree's model.
-        product: String = ("Product", No),
+        product: String = "Product",
         /// `/etc/machine-id`. It identifies the OS installation, so it is not a hardware
         /// identifier.
-        machine_id: String = ("Machine ID", As("uuid")),
+        machine_id: String = "Machine ID",
         /// The MAC addresses of the machine's network interfaces, sorted, in lower case with
         /// colons. For an InfiniBand port, the value is the port's GUID.
-        macs: Vec<String> = ("MACs", As("mac")),
+        macs: Vec<String> = "MACs",
         /// The MAC address from `BOOTIF=` on the kernel command line.
-        boot_mac: String = ("Boot MAC", As("mac")),
+        boot_mac: String = "Boot MAC",
         /// The global IP addresses, starting with the address of the default route.
-        addresses: Vec<String> = ("Addresses", As("address")),
+        addresses: Vec<String> = "Addresses",
         /// The CPU architecture, such as `x86_64`.
-        architecture: String = ("Architecture", No),
+        architecture: String = "Architecture",
         /// The number of logical CPUs that are online.
-        cpus: u32 = ("CPUs", No),
+        cpus: u32 = "CPUs",
         /// The memory that the kernel can use, in MiB.
-        memory_mib: u64 = ("Memory (MiB)", No),
+        memory_mib: u64 = "Memory (MiB)",
         /// The physical disks, sorted by name. A machine with very many reports only the first ones.
-        disks: Vec<Disk> = ("Disk", As("serial")),
+        disks: Vec<Disk> = "Disk",
         /// The number of NVIDIA, AMD and Intel GPUs of each model. A model is the vendor and the PCI
         /// device ID, such as `nvidia:2330`.
-        gpus: BTreeMap<String, u32> = ("GPUs", No),
+        gpus: BTreeMap<String, u32> = "GPUs",
         /// Whether the root file system is in memory, as after a network boot.
-        runs_from_memory: bool = ("Root", No, "in memory"),
+        runs_from_memory: bool = "Root" => "in memory",
         /// The role requested on the agent's command line.
-        wanted_role: String = ("Wants role", No),
+        wanted_role: String = "Wants role",
         /// The node name requested on the agent's command line.
-        wanted_node_name: String = ("Wants name", As("node")),
+        wanted_node_name: String = "Wants name",
         /// Labels from the agent's command line.
-        labels: BTreeMap<String, String> = ("Labels", As("label")),
+        labels: BTreeMap<String, String> = "Labels",
         /// Firmware values that were ignored because they are vendor placeholders.
-        dropped: Vec<Dropped> = ("Dropped", No),
+        dropped: Vec<Dropped> = "Dropped",
         /// Whether the agent's state is not persistent, so that it loses its private keys when the
         /// machine reboots.
-        ephemeral_state: bool = ("State", No, "ephemeral: keys are lost at a reboot"),
+        ephemeral_state: bool = "State" => "ephemeral: keys are lost at a reboot",
         /// Whether the agent can replace its binary: a [`SelfUpdate`](crate::agent_release::SelfUpdate).
-        self_update: String = ("Self-update", No),
+        self_update: String = "Self-update",
         /// The node ID that the machine had when it last joined a cluster. The agent sends it only
         /// at enrolment. Servers restored from an old backup use it to recognise a machine that has
         /// already joined.
-        was_node: String = ("Was node", No),
-        /// The number of the last join attempt of `was_node`. Sent only at enrolment.
-        was_attempt: u16 = ("", No),
+        was_node: String = "Was node",
+        /// The number of the machine's last join attempt.
+        join_attempt: u16 = "",
+        /// The newest [revision](crate::ca_rotation::Revisions) of the PKI that the machine has loaded.
+        /// Sent only at enrolment, because the [`Preflight`] report has it.
+        key_revision: u64 = "",
+        /// The newest configuration generation that the machine has applied. Sent only at enrolment.
+        generation: u64 = "",
         /// The date on the machine's clock, such as 2016-12-19, if the clock is so wrong that the
         /// servers' certificates appear invalid. Otherwise empty. Sent only at enrolment.
-        wrong_clock: String = ("Wrong clock", No),
+        wrong_clock: String = "Wrong clock",
         /// The public ID of an enrolment token that the server rejected, or `malformed` if the
         /// token could not be parsed. Sent only when the machine falls back to enrolling without a
         /// token.
-        refused_token: String = ("Refused token", No),
+        refused_token: String = "Refused token",
     }
 }
 
@@ -122,101 +128,105 @@ fields! {
     /// report passes.
     pub struct Preflight {
         /// The kubeadm version, such as `v1.36.2`. Empty if kubeadm is not installed.
-        kubeadm_version: String = ("kubeadm", No),
+        kubeadm_version: String = "kubeadm",
         /// The kubelet version, such as `v1.36.2`. Empty if the kubelet is not installed.
-        kubelet_version: String = ("kubelet", No),
+        kubelet_version: String = "kubelet",
         /// The kubectl version, such as `v1.36.2`. Empty if kubectl is not installed.
-        kubectl_version: String = ("kubectl", No),
+        kubectl_version: String = "kubectl",
         /// Control plane only: the image tag of the API server's static Pod, such as `v1.36.2`.
-        api_server_version: String = ("API server", No),
+        api_server_version: String = "API server",
         /// Control plane only: the controller manager's `--cluster-signing-duration`, such as
         /// `720h`. Empty if the flag is not set.
-        signing_duration: String = ("", No),
+        signing_duration: String = "",
         /// When `kubeadm upgrade` last ran on the machine, in Unix milliseconds by the machine's
         /// clock. 0 if it has never run.
-        upgraded_ms: u64 = ("", No),
+        upgraded_ms: u64 = "",
         /// The SHA-256 of the names of a joined node's kubelet flags. A new kubelet accepts either
         /// all nodes with the same digest or none.
-        kubelet_flags_digest: String = ("", No),
+        kubelet_flags_digest: String = "",
         /// The container runtime and version, such as `containerd 2.1.9`. Empty if no CRI socket
         /// responds.
-        container_runtime: String = ("Runtime", No),
+        container_runtime: String = "Runtime",
         /// The path of the CRI socket that responded.
-        cri_socket: String = ("CRI socket", No),
+        cri_socket: String = "CRI socket",
         /// The container runtime's sandbox image. Reported only by nodes that have joined, and empty
         /// if it is unknown.
-        sandbox_image: String = ("", As("image")),
+        sandbox_image: String = "",
         /// The SHA-256 of each image archive that the agent has imported.
-        image_archives: Vec<String> = ("", No),
+        image_archives: Vec<String> = "",
         /// The SHA-256 of the files of containerd and runc that the agent has installed from a bundle.
-        runtime_files: Vec<String> = ("", No),
+        runtime_files: Vec<String> = "",
         /// The `PRETTY_NAME` of os-release(5), such as `Debian GNU/Linux 13 (trixie)`.
-        os: String = ("OS", No),
+        os: String = "OS",
         /// The release of the running kernel.
-        kernel: String = ("Kernel", No),
+        kernel: String = "Kernel",
         /// The number of packages that have an update (`all`) and a security update (`security`),
         /// according to a joined node's package lists. Empty if it is unknown.
-        pending_updates: BTreeMap<String, u32> = ("Pending updates", No),
+        pending_updates: BTreeMap<String, u32> = "Pending updates",
         /// The negotiated speed of each network port that has a link, in Mbit/s, by interface name.
-        link_speeds: BTreeMap<String, u32> = ("Links (Mbit/s)", No),
+        link_speeds: BTreeMap<String, u32> = "Links (Mbit/s)",
         /// The machine's clock, in milliseconds since the Unix epoch. The server stores only the
         /// offset.
-        agent_unix_ms: u64 = ("", No),
+        agent_unix_ms: u64 = "",
         /// The machine's clock minus the server's clock when the report arrived, in milliseconds.
         /// Set by the server.
-        clock_offset_ms: i64 = ("", No),
+        clock_offset_ms: i64 = "",
         /// Whether any swap is enabled.
-        swap_on: bool = ("Swap", No, "on"),
+        swap_on: bool = "Swap" => "on",
         /// The TCP ports that Kubernetes needs and that are already in use.
-        ports_in_use: Vec<u16> = ("Ports in use", No),
+        ports_in_use: Vec<u16> = "Ports in use",
         /// Paths left over from an earlier installation.
-        leftovers: Vec<String> = ("Leftovers", No),
+        leftovers: Vec<String> = "Leftovers",
         /// Whether the agent has recorded a completed join on disk. If so, existing Kubernetes
         /// files on the machine are expected.
-        joined: bool = ("Member", No),
+        joined: bool = "Member",
         /// The `kubeadm join` phases that can run individually, as listed in kubeadm's help.
-        join_phases: Vec<String> = ("", No),
+        join_phases: Vec<String> = "",
         /// The expiry of each certificate, kubeconfig and CA on the machine. Reported only by
         /// control plane nodes that have joined.
-        certificates: Vec<CertificateValidity> = ("", No),
+        certificates: Vec<CertificateValidity> = "",
         /// The kubeadm static Pods that are not running, such as `kube-apiserver`. Reported only by
         /// control plane nodes that have joined.
-        stopped_pods: Vec<String> = ("Not running", No),
+        stopped_pods: Vec<String> = "Not running",
         /// The static Pods among `etcd` and `kube-apiserver` that fail their readiness checks, for
         /// example because etcd has no quorum. Reported only by control plane nodes, during and
         /// after their join.
-        unready_pods: Vec<String> = ("Not ready", No),
+        unready_pods: Vec<String> = "Not ready",
         /// The newest configuration generation that the node has applied. 0 if it has none.
-        generation: u64 = ("", No),
+        generation: u64 = "",
         /// The digest of the control plane configuration that the node has applied.
-        control_plane_digest: String = ("", No),
+        control_plane_digest: String = "",
         /// The digest of the kubelet configuration that the node has applied.
-        kubelet_digest: String = ("", No),
+        kubelet_digest: String = "",
         /// The digest of the host settings that the machine has, also before its join.
-        host_digest: String = ("", No),
+        host_digest: String = "",
         /// The [revision](crate::ca_rotation::Revisions) of the PKI that the control plane has loaded.
-        control_plane_pki: u64 = ("", No),
+        control_plane_pki: u64 = "",
         /// The revision of the PKI that the kubelet has loaded.
-        kubelet_pki: u64 = ("", No),
+        kubelet_pki: u64 = "",
+        /// The `sha256:…` pins of the CAs in a joined node's `kubelet.conf`. Empty if they are unknown.
+        ca_pins: Vec<String> = "",
+        /// Whether none of those CAs has signed the kubelet's client certificate.
+        has_foreign_kubelet_certificate: bool = "",
         /// The API servers that the node's kubeconfigs name, each as `HOST:PORT`. Omits the node's
         /// own API server, unless an administrator's kubeconfig names it.
-        api_endpoints: Vec<String> = ("", No),
+        api_endpoints: Vec<String> = "",
         /// The local changes: differences between the node's files and what Muster rendered.
-        drift: Vec<Difference> = ("", No),
+        drift: Vec<Difference> = "",
         /// The reason why the agent cannot determine `drift`. Empty if it can.
-        drift_error: String = ("", No),
+        drift_error: String = "",
         /// Control plane only: whether the API server runs with `--encryption-provider-config`.
-        has_encryption_config: bool = ("", No),
+        has_encryption_config: bool = "",
         /// Control plane only: the keys in the API server's encryption configuration. Empty if it has
         /// none, or if the file is invalid.
-        encryption_keys: Vec<KeyFingerprint> = ("", No),
+        encryption_keys: Vec<KeyFingerprint> = "",
         /// Control plane only: the state of each virtual IP that the node is configured for.
-        virtual_ips: Vec<crate::virtual_ip::Status> = ("Virtual IP", As("mac")),
+        virtual_ips: Vec<crate::virtual_ip::Status> = "Virtual IP",
         /// The space-separated names of the faults injected into a simulated cluster, such as
         /// `DnsDown`. Reported only by simulated machines.
-        simulated_faults: String = ("", No),
+        simulated_faults: String = "",
         /// The checks that failed.
-        findings: Vec<Finding> = ("Finding", No),
+        findings: Vec<Finding> = "Finding",
     }
 }
 
@@ -271,7 +281,7 @@ impl Facts {
     /// # Errors
     /// Returns a message if a string, a list or the facts as a whole exceed their size limit.
     pub fn accepted(mut self) -> Result<Self, String> {
-        for (_, value) in self.values() {
+        for value in self.values() {
             if value.texts().iter().any(|text| text.len() > claim::TEXT_MAX) {
                 return Err(format!("a hardware fact is longer than {} bytes", claim::TEXT_MAX));
             }

@@ -304,6 +304,13 @@ impl ClusterSpec {
 }
 
 impl HostLayers {
+    /// Returns the settings of each level with its name: `cluster`, `pool/NAME` or `node/NAME`.
+    pub fn levels(&self) -> impl Iterator<Item = (String, &HostSettings)> {
+        let pools = self.pools.iter().map(|(name, own)| (format!("pool/{name}"), own));
+        let nodes = self.nodes.iter().map(|(name, own)| (format!("node/{name}"), own));
+        [("cluster".to_owned(), &self.cluster)].into_iter().chain(pools).chain(nodes)
+    }
+
     /// Extracts the host settings from a valid spec, or returns `None` if it has none. `hash` returns the
     /// keyed hash of the content with a [`Source::key`].
     pub(crate) fn from_spec(spec: &ClusterSpec, hash: impl Fn(&str) -> u64) -> Option<Box<Self>> {

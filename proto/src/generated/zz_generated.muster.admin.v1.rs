@@ -1500,6 +1500,9 @@ pub struct RolloutOptions {
     pub allow_unknown_version: bool,
     #[prost(message, optional, tag = "5")]
     pub drain: ::core::option::Option<DrainOptions>,
+    /// Let the repairs that `overwrite_drift` starts now restart an etcd member that the quorum needs.
+    #[prost(bool, tag = "6")]
+    pub allow_quorum_loss: bool,
 }
 /// The configuration of a running cluster.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1636,6 +1639,49 @@ pub struct ClusterMaintenance {
     /// The automatic pauses of the cluster, most important first.
     #[prost(message, repeated, tag = "60")]
     pub safety_pauses: ::prost::alloc::vec::Vec<SafetyPause>,
+    /// The encryption keys that an open job removes from a control plane. Empty if there is no such job.
+    #[prost(string, tag = "61")]
+    pub key_removal: ::prost::alloc::string::String,
+    /// The names that hold a place in a pool's budget until they have returned, up to 100.
+    #[prost(message, repeated, tag = "8")]
+    pub held_places: ::prost::alloc::vec::Vec<HeldPlace>,
+    /// The requested power cuts that the disruption policy holds back, up to 100.
+    #[prost(message, repeated, tag = "9")]
+    pub pending_power_cuts: ::prost::alloc::vec::Vec<PendingPowerCut>,
+}
+/// A place in a pool's budget, which a node name holds until it is Ready and has passed its health gates.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HeldPlace {
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub pool: ::prost::alloc::string::String,
+    /// One of power cut, reinstall or replacement.
+    #[prost(string, tag = "3")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "4")]
+    pub since: ::core::option::Option<crate::Timestamp>,
+    /// What its return waits for.
+    #[prost(string, tag = "5")]
+    pub message: ::prost::alloc::string::String,
+    /// Whether nothing is bringing it back any more, or that has taken more than 30 minutes.
+    #[prost(bool, tag = "6")]
+    pub overdue: bool,
+}
+/// A power-off, a power cycle or a fence that has not been sent to the BMC.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PendingPowerCut {
+    #[prost(string, tag = "1")]
+    pub node_name: ::prost::alloc::string::String,
+    /// The ID of its operation.
+    #[prost(string, tag = "2")]
+    pub operation: ::prost::alloc::string::String,
+    /// What it waits for.
+    #[prost(string, tag = "3")]
+    pub message: ::prost::alloc::string::String,
+    /// Absent for the fence of a dead machine, and while the cut only waits for its turn in its operation.
+    #[prost(message, optional, tag = "4")]
+    pub expires: ::core::option::Option<crate::Timestamp>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RestoreClusterRequest {
@@ -1662,6 +1708,10 @@ pub struct RestoreClusterRequest {
     /// without a snapshot number.
     #[prost(bool, tag = "7")]
     pub unless_quorum: bool,
+    /// Give the restored cluster new CAs and a new service account key. Set this to confirm a plan with
+    /// `replaces_keys`. It is required if a control plane claims later keys than Muster has.
+    #[prost(bool, tag = "8")]
+    pub replace_keys: bool,
 }
 /// Nested message and enum types in `RestoreClusterRequest`.
 pub mod restore_cluster_request {
@@ -1699,6 +1749,9 @@ pub struct RestorePlan {
     /// Consequences other than the loss of later writes, such as an earlier configuration.
     #[prost(string, repeated, tag = "7")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Whether the restored cluster gets new keys, because machines claim later ones than Muster has.
+    #[prost(bool, tag = "8")]
+    pub replaces_keys: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterRestore {
@@ -3942,6 +3995,9 @@ pub struct MaintainNodesRequest {
     /// Start regardless of the pool's budget, a pause or the failure of another machine.
     #[prost(bool, tag = "5")]
     pub now: bool,
+    /// While the API is down, let a reboot stop an etcd member that the quorum needs.
+    #[prost(bool, tag = "6")]
+    pub allow_quorum_loss: bool,
 }
 /// Nested message and enum types in `MaintainNodesRequest`.
 pub mod maintain_nodes_request {
@@ -3971,6 +4027,8 @@ pub mod maintain_nodes_request {
         Patch = 7,
         /// Like Patch, but only for the packages that have a security update.
         PatchSecurity = 8,
+        /// Like Patch, but only for containerd and runc of the node's bundle.
+        PatchRuntime = 9,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -3988,6 +4046,7 @@ pub mod maintain_nodes_request {
                 Self::RestartKubelet => "RestartKubelet",
                 Self::Patch => "Patch",
                 Self::PatchSecurity => "PatchSecurity",
+                Self::PatchRuntime => "PatchRuntime",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -4002,6 +4061,7 @@ pub mod maintain_nodes_request {
                 "RestartKubelet" => Some(Self::RestartKubelet),
                 "Patch" => Some(Self::Patch),
                 "PatchSecurity" => Some(Self::PatchSecurity),
+                "PatchRuntime" => Some(Self::PatchRuntime),
                 _ => None,
             }
         }
@@ -4009,7 +4069,7 @@ pub mod maintain_nodes_request {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeMaintenance {
-    /// One of update, patch, reboot, drain or remove.
+    /// One of update, patch, reboot, drain, remove or return.
     #[prost(string, tag = "1")]
     pub purpose: ::prost::alloc::string::String,
     #[prost(enumeration = "node_maintenance::Step", tag = "2")]
@@ -4344,10 +4404,6 @@ pub struct Node {
     /// The node's conditions. Empty until it has joined.
     #[prost(message, repeated, tag = "141")]
     pub conditions: ::prost::alloc::vec::Vec<Condition>,
-    /// The reasons that users gave with `--reason` and that `message` may include. Anonymous support
-    /// bundles redact them.
-    #[prost(string, repeated, tag = "142")]
-    pub user_reasons: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The generation of the cluster's configuration that the node runs. 0 if it has reported none.
     #[prost(uint64, tag = "143")]
     pub configuration_generation: u64,
@@ -4360,6 +4416,13 @@ pub struct Node {
     /// Whether the machine is known to be off, and its Node gets the out-of-service taint.
     #[prost(bool, tag = "150")]
     pub fenced: bool,
+    /// The reason why the node gets no secrets until a user calls UnlockNode, although it is not
+    /// locked. Empty if there is none.
+    #[prost(string, tag = "170")]
+    pub secrets_withheld: ::prost::alloc::string::String,
+    /// Whether the node is locked because 2 machines hold its keys. UnlockNode then needs a fingerprint.
+    #[prost(bool, tag = "171")]
+    pub keys_contested: bool,
 }
 /// Nested message and enum types in `Node`.
 pub mod node {
@@ -4606,6 +4669,9 @@ pub struct NodeRequest {
     /// For ForgetNode, allow the removal of a cluster's only control plane node.
     #[prost(bool, tag = "4")]
     pub force: bool,
+    /// For UnlockNode of a node with keys_contested, the fingerprint on the real machine's console.
+    #[prost(string, tag = "5")]
+    pub key_fingerprint: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WipeDiskRequest {
@@ -6233,6 +6299,9 @@ pub struct PowerRequest {
     /// For Reinstall.
     #[prost(message, optional, tag = "9")]
     pub drain: ::core::option::Option<DrainOptions>,
+    /// For Off, Cycle and Fence, cut the power of a running control plane even if etcd needs it, or does not answer.
+    #[prost(bool, tag = "10")]
+    pub allow_quorum_loss: bool,
 }
 /// Nested message and enum types in `PowerRequest`.
 pub mod power_request {
@@ -6263,6 +6332,8 @@ pub mod power_request {
         Provision = 7,
         /// Remove nodes from their cluster, and install their machines again.
         Reinstall = 8,
+        /// Free the places in their pools' budgets of names that have not returned. Starts no operation.
+        Release = 9,
     }
     impl Action {
         /// String value of the enum field names used in the ProtoBuf definition.
@@ -6280,6 +6351,7 @@ pub mod power_request {
                 Self::Unfence => "Unfence",
                 Self::Provision => "Provision",
                 Self::Reinstall => "Reinstall",
+                Self::Release => "Release",
             }
         }
         /// Creates an enum from field names used in the ProtoBuf definition.
@@ -6294,6 +6366,7 @@ pub mod power_request {
                 "Unfence" => Some(Self::Unfence),
                 "Provision" => Some(Self::Provision),
                 "Reinstall" => Some(Self::Reinstall),
+                "Release" => Some(Self::Release),
                 _ => None,
             }
         }
@@ -9678,7 +9751,7 @@ pub struct User {
     /// The revocation time. Absent for an active user.
     #[prost(message, optional, tag = "5")]
     pub revoked: ::core::option::Option<crate::Timestamp>,
-    /// The still valid grants created by this user and by the users that it added, excluding the
+    /// The still valid grants created by this user and by those who have their access from it, excluding the
     /// caller and the caller's grants. Set only after a revocation, or if requested with `grants_of`.
     #[prost(message, repeated, tag = "6")]
     pub grants: ::prost::alloc::vec::Vec<Grant>,
@@ -9713,15 +9786,16 @@ pub struct LiveCertificate {
     #[prost(bool, tag = "4")]
     pub unbound: bool,
 }
-/// Access that remains valid after the user who created it is revoked.
+/// Access that remains valid after the user who created it is revoked, or a secret to replace.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Grant {
-    /// One of user, token, server-token, join-line, server or backups.
+    /// The type, such as user, token, server, issuer, issuer-rule, ssh-key or password.
     #[prost(string, tag = "1")]
     pub kind: ::prost::alloc::string::String,
-    /// The name or ID. For backups, their count.
+    /// The name, ID or description. For backups and tokens, their count.
     #[prost(string, tag = "2")]
     pub id: ::prost::alloc::string::String,
+    /// Who created or changed it, separated by commas. Empty if that is unknown.
     #[prost(string, tag = "3")]
     pub created_by: ::prost::alloc::string::String,
     /// The command or action that removes this access, for display.
@@ -9776,7 +9850,7 @@ pub struct RevokeUserRequest {
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub name: ::prost::alloc::string::String,
-    /// Also revoke the user's revocable grants.
+    /// Also revoke the user's revocable grants. Issuers and their rules are disabled.
     #[prost(bool, tag = "3")]
     pub with_grants: bool,
     /// Allow callers to revoke themselves.
@@ -9827,6 +9901,9 @@ pub struct Issuer {
     pub audience: ::prost::alloc::string::String,
     #[prost(bool, tag = "4")]
     pub has_client_secret: bool,
+    /// The rules that were disabled with their author's revocation, until the issuer is applied again.
+    #[prost(message, repeated, tag = "20")]
+    pub disabled_rules: ::prost::alloc::vec::Vec<AccessRule>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct IssuerSpec {
@@ -9846,6 +9923,9 @@ pub struct IssuerSpec {
     /// clusters. A token that matches none is refused.
     #[prost(message, repeated, tag = "5")]
     pub rules: ::prost::alloc::vec::Vec<AccessRule>,
+    /// Whether people may sign in with the device flow. Anyone can request its codes, and use them for phishing.
+    #[prost(bool, tag = "6")]
+    pub device_flow: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AccessRule {
@@ -11122,6 +11202,8 @@ pub mod problem {
         /// A machine is quarantined until it is unlocked. Either a user locked it, or its identity was
         /// used with two different keys.
         Locked = 210,
+        /// A machine gets no secrets until a user decides, because its key may have been copied.
+        SecretsWithheld = 212,
         /// The role bindings of Muster's users could not be updated in a cluster.
         UserBindingsOutdated = 215,
         /// A machine's join has failed.
@@ -11194,6 +11276,7 @@ pub mod problem {
                 Self::NotReady => "NotReady",
                 Self::NoNetworkPlugin => "NoNetworkPlugin",
                 Self::Locked => "Locked",
+                Self::SecretsWithheld => "SecretsWithheld",
                 Self::UserBindingsOutdated => "UserBindingsOutdated",
                 Self::Failed => "Failed",
                 Self::InstallFailing => "InstallFailing",
@@ -11242,6 +11325,7 @@ pub mod problem {
                 "NotReady" => Some(Self::NotReady),
                 "NoNetworkPlugin" => Some(Self::NoNetworkPlugin),
                 "Locked" => Some(Self::Locked),
+                "SecretsWithheld" => Some(Self::SecretsWithheld),
                 "UserBindingsOutdated" => Some(Self::UserBindingsOutdated),
                 "Failed" => Some(Self::Failed),
                 "InstallFailing" => Some(Self::InstallFailing),
@@ -11442,10 +11526,6 @@ pub struct Event {
     /// The ID of the server that the event concerns, or 0 if none.
     #[prost(uint64, tag = "9")]
     pub server_id: u64,
-    /// The reason that a user gave with `--reason`, if `message` includes one. Anonymous support
-    /// bundles redact it.
-    #[prost(string, tag = "10")]
-    pub user_reason: ::prost::alloc::string::String,
 }
 /// Nested message and enum types in `Event`.
 pub mod event {
@@ -11591,6 +11671,7 @@ pub mod event {
         UserAdded = 80,
         UserRenewed = 81,
         UserRevoked = 82,
+        IssuerChanged = 487,
         LastAdminRetained = 83,
         VersionChangeDetected = 110,
         DriftCorrected = 111,
@@ -11705,6 +11786,7 @@ pub mod event {
                 Self::UserAdded => "UserAdded",
                 Self::UserRenewed => "UserRenewed",
                 Self::UserRevoked => "UserRevoked",
+                Self::IssuerChanged => "IssuerChanged",
                 Self::LastAdminRetained => "LastAdminRetained",
                 Self::VersionChangeDetected => "VersionChangeDetected",
                 Self::DriftCorrected => "DriftCorrected",
@@ -11816,6 +11898,7 @@ pub mod event {
                 "UserAdded" => Some(Self::UserAdded),
                 "UserRenewed" => Some(Self::UserRenewed),
                 "UserRevoked" => Some(Self::UserRevoked),
+                "IssuerChanged" => Some(Self::IssuerChanged),
                 "LastAdminRetained" => Some(Self::LastAdminRetained),
                 "VersionChangeDetected" => Some(Self::VersionChangeDetected),
                 "DriftCorrected" => Some(Self::DriftCorrected),
@@ -11894,7 +11977,11 @@ pub struct AuditLine {
     pub line: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct GetCaStatusRequest {}
+pub struct GetCaStatusRequest {
+    /// Whether to include `grants`.
+    #[prost(bool, tag = "1")]
+    pub with_grants: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RotateCaRequest {
     #[prost(string, tag = "1")]
@@ -11908,7 +11995,7 @@ pub struct FinishCaRotationRequest {
     #[prost(bool, tag = "2")]
     pub force: bool,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CaStatus {
     /// The `sha256:…` pin of the fleet's root CA.
     #[prost(string, tag = "1")]
@@ -11928,6 +12015,9 @@ pub struct CaStatus {
     /// The names of the first few of those machines.
     #[prost(string, repeated, tag = "6")]
     pub node_names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The access and the secrets that a rotation leaves valid. Set by FinishCaRotation, or on request.
+    #[prost(message, repeated, tag = "7")]
+    pub grants: ::prost::alloc::vec::Vec<Grant>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetSealRequest {}

@@ -4387,6 +4387,9 @@ impl serde::Serialize for CaStatus {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CaStatus", len)?;
         if true {
             struct_ser.serialize_field("pin", &self.pin)?;
@@ -4408,6 +4411,9 @@ impl serde::Serialize for CaStatus {
         if true {
             struct_ser.serialize_field("nodeNames", &self.node_names)?;
         }
+        if true {
+            struct_ser.serialize_field("grants", &self.grants)?;
+        }
         struct_ser.end()
     }
 }
@@ -4428,6 +4434,7 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
             "nodesBehind",
             "node_names",
             "nodeNames",
+            "grants",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -4438,6 +4445,7 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
             ServersBehind,
             NodesBehind,
             NodeNames,
+            Grants,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -4465,6 +4473,7 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
                             "serversBehind" | "servers_behind" => Ok(GeneratedField::ServersBehind),
                             "nodesBehind" | "nodes_behind" => Ok(GeneratedField::NodesBehind),
                             "nodeNames" | "node_names" => Ok(GeneratedField::NodeNames),
+                            "grants" => Ok(GeneratedField::Grants),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -4490,6 +4499,7 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
                 let mut servers_behind__ = None;
                 let mut nodes_behind__ = None;
                 let mut node_names__ = None;
+                let mut grants__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Pin => {
@@ -4533,6 +4543,12 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
                             }
                             node_names__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::Grants => {
+                            if grants__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("grants"));
+                            }
+                            grants__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(CaStatus {
@@ -4542,6 +4558,7 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
                     servers_behind: servers_behind__.unwrap_or_default(),
                     nodes_behind: nodes_behind__.unwrap_or_default(),
                     node_names: node_names__.unwrap_or_default(),
+                    grants: grants__.unwrap_or_default(),
                 })
             }
         }
@@ -6339,6 +6356,15 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ClusterMaintenance", len)?;
         if true {
             struct_ser.serialize_field("paused", &self.paused)?;
@@ -6364,6 +6390,15 @@ impl serde::Serialize for ClusterMaintenance {
         if true {
             struct_ser.serialize_field("safetyPauses", &self.safety_pauses)?;
         }
+        if true {
+            struct_ser.serialize_field("keyRemoval", &self.key_removal)?;
+        }
+        if true {
+            struct_ser.serialize_field("heldPlaces", &self.held_places)?;
+        }
+        if true {
+            struct_ser.serialize_field("pendingPowerCuts", &self.pending_power_cuts)?;
+        }
         struct_ser.end()
     }
 }
@@ -6383,6 +6418,12 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             "moved",
             "safety_pauses",
             "safetyPauses",
+            "key_removal",
+            "keyRemoval",
+            "held_places",
+            "heldPlaces",
+            "pending_power_cuts",
+            "pendingPowerCuts",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -6395,6 +6436,9 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
             Cordoned,
             Moved,
             SafetyPauses,
+            KeyRemoval,
+            HeldPlaces,
+            PendingPowerCuts,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -6424,6 +6468,9 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             "cordoned" => Ok(GeneratedField::Cordoned),
                             "moved" => Ok(GeneratedField::Moved),
                             "safetyPauses" | "safety_pauses" => Ok(GeneratedField::SafetyPauses),
+                            "keyRemoval" | "key_removal" => Ok(GeneratedField::KeyRemoval),
+                            "heldPlaces" | "held_places" => Ok(GeneratedField::HeldPlaces),
+                            "pendingPowerCuts" | "pending_power_cuts" => Ok(GeneratedField::PendingPowerCuts),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -6451,6 +6498,9 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                 let mut cordoned__ = None;
                 let mut moved__ = None;
                 let mut safety_pauses__ = None;
+                let mut key_removal__ = None;
+                let mut held_places__ = None;
+                let mut pending_power_cuts__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Paused => {
@@ -6503,6 +6553,24 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                             }
                             safety_pauses__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::KeyRemoval => {
+                            if key_removal__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyRemoval"));
+                            }
+                            key_removal__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::HeldPlaces => {
+                            if held_places__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("heldPlaces"));
+                            }
+                            held_places__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::PendingPowerCuts => {
+                            if pending_power_cuts__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pendingPowerCuts"));
+                            }
+                            pending_power_cuts__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(ClusterMaintenance {
@@ -6514,6 +6582,9 @@ impl<'de> serde::Deserialize<'de> for ClusterMaintenance {
                     cordoned: cordoned__.unwrap_or_default(),
                     moved: moved__,
                     safety_pauses: safety_pauses__.unwrap_or_default(),
+                    key_removal: key_removal__.unwrap_or_default(),
+                    held_places: held_places__.unwrap_or_default(),
+                    pending_power_cuts: pending_power_cuts__.unwrap_or_default(),
                 })
             }
         }
@@ -10519,9 +10590,6 @@ impl serde::Serialize for Event {
         if true {
             len += 1;
         }
-        if true {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Event", len)?;
         if true {
             #[allow(clippy::needless_borrow)]
@@ -10558,9 +10626,6 @@ impl serde::Serialize for Event {
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("serverId", ToString::to_string(&self.server_id).as_str())?;
         }
-        if true {
-            struct_ser.serialize_field("userReason", &self.user_reason)?;
-        }
         struct_ser.end()
     }
 }
@@ -10583,8 +10648,6 @@ impl<'de> serde::Deserialize<'de> for Event {
             "nodeName",
             "server_id",
             "serverId",
-            "user_reason",
-            "userReason",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -10598,7 +10661,6 @@ impl<'de> serde::Deserialize<'de> for Event {
             NodeId,
             NodeName,
             ServerId,
-            UserReason,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -10629,7 +10691,6 @@ impl<'de> serde::Deserialize<'de> for Event {
                             "nodeId" | "node_id" => Ok(GeneratedField::NodeId),
                             "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
                             "serverId" | "server_id" => Ok(GeneratedField::ServerId),
-                            "userReason" | "user_reason" => Ok(GeneratedField::UserReason),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -10658,7 +10719,6 @@ impl<'de> serde::Deserialize<'de> for Event {
                 let mut node_id__ = None;
                 let mut node_name__ = None;
                 let mut server_id__ = None;
-                let mut user_reason__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Sequence => {
@@ -10719,12 +10779,6 @@ impl<'de> serde::Deserialize<'de> for Event {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
-                        GeneratedField::UserReason => {
-                            if user_reason__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("userReason"));
-                            }
-                            user_reason__ = Some(map_.next_value()?);
-                        }
                     }
                 }
                 Ok(Event {
@@ -10737,7 +10791,6 @@ impl<'de> serde::Deserialize<'de> for Event {
                     node_id: node_id__.unwrap_or_default(),
                     node_name: node_name__.unwrap_or_default(),
                     server_id: server_id__.unwrap_or_default(),
-                    user_reason: user_reason__.unwrap_or_default(),
                 })
             }
         }
@@ -10835,6 +10888,7 @@ impl serde::Serialize for event::Reason {
             Self::UserAdded => "UserAdded",
             Self::UserRenewed => "UserRenewed",
             Self::UserRevoked => "UserRevoked",
+            Self::IssuerChanged => "IssuerChanged",
             Self::LastAdminRetained => "LastAdminRetained",
             Self::VersionChangeDetected => "VersionChangeDetected",
             Self::DriftCorrected => "DriftCorrected",
@@ -10952,6 +11006,7 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
             "UserAdded",
             "UserRenewed",
             "UserRevoked",
+            "IssuerChanged",
             "LastAdminRetained",
             "VersionChangeDetected",
             "DriftCorrected",
@@ -11098,6 +11153,7 @@ impl<'de> serde::Deserialize<'de> for event::Reason {
                     "UserAdded" => Ok(event::Reason::UserAdded),
                     "UserRenewed" => Ok(event::Reason::UserRenewed),
                     "UserRevoked" => Ok(event::Reason::UserRevoked),
+                    "IssuerChanged" => Ok(event::Reason::IssuerChanged),
                     "LastAdminRetained" => Ok(event::Reason::LastAdminRetained),
                     "VersionChangeDetected" => Ok(event::Reason::VersionChangeDetected),
                     "DriftCorrected" => Ok(event::Reason::DriftCorrected),
@@ -12194,8 +12250,14 @@ impl serde::Serialize for GetCaStatusRequest {
         S: serde::Serializer,
     {
         use serde::ser::SerializeStruct;
-        let len = 0;
-        let struct_ser = serializer.serialize_struct("muster.admin.v1.GetCaStatusRequest", len)?;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.GetCaStatusRequest", len)?;
+        if true {
+            struct_ser.serialize_field("withGrants", &self.with_grants)?;
+        }
         struct_ser.end()
     }
 }
@@ -12206,10 +12268,13 @@ impl<'de> serde::Deserialize<'de> for GetCaStatusRequest {
         D: serde::Deserializer<'de>,
     {
         const FIELDS: &[&str] = &[
+            "with_grants",
+            "withGrants",
         ];
 
         #[allow(clippy::enum_variant_names)]
         enum GeneratedField {
+            WithGrants,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -12230,7 +12295,10 @@ impl<'de> serde::Deserialize<'de> for GetCaStatusRequest {
                     where
                         E: serde::de::Error,
                     {
-                            Err(serde::de::Error::unknown_field(value, FIELDS))
+                        match value {
+                            "withGrants" | "with_grants" => Ok(GeneratedField::WithGrants),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
                     }
                 }
                 deserializer.deserialize_identifier(GeneratedVisitor)
@@ -12248,10 +12316,19 @@ impl<'de> serde::Deserialize<'de> for GetCaStatusRequest {
                 where
                     V: serde::de::MapAccess<'de>,
             {
-                while map_.next_key::<GeneratedField>()?.is_some() {
-                    let _ = map_.next_value::<serde::de::IgnoredAny>()?;
+                let mut with_grants__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::WithGrants => {
+                            if with_grants__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("withGrants"));
+                            }
+                            with_grants__ = Some(map_.next_value()?);
+                        }
+                    }
                 }
                 Ok(GetCaStatusRequest {
+                    with_grants: with_grants__.unwrap_or_default(),
                 })
             }
         }
@@ -12705,6 +12782,183 @@ impl<'de> serde::Deserialize<'de> for Grant {
         deserializer.deserialize_struct("muster.admin.v1.Grant", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for HeldPlace {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.HeldPlace", len)?;
+        if true {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if true {
+            struct_ser.serialize_field("pool", &self.pool)?;
+        }
+        if true {
+            struct_ser.serialize_field("cause", &self.cause)?;
+        }
+        if let Some(v) = self.since.as_ref() {
+            struct_ser.serialize_field("since", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if true {
+            struct_ser.serialize_field("overdue", &self.overdue)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for HeldPlace {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_name",
+            "nodeName",
+            "pool",
+            "cause",
+            "since",
+            "message",
+            "overdue",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeName,
+            Pool,
+            Cause,
+            Since,
+            Message,
+            Overdue,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "pool" => Ok(GeneratedField::Pool),
+                            "cause" => Ok(GeneratedField::Cause),
+                            "since" => Ok(GeneratedField::Since),
+                            "message" => Ok(GeneratedField::Message),
+                            "overdue" => Ok(GeneratedField::Overdue),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = HeldPlace;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.HeldPlace")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<HeldPlace, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_name__ = None;
+                let mut pool__ = None;
+                let mut cause__ = None;
+                let mut since__ = None;
+                let mut message__ = None;
+                let mut overdue__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Pool => {
+                            if pool__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("pool"));
+                            }
+                            pool__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Cause => {
+                            if cause__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("cause"));
+                            }
+                            cause__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Since => {
+                            if since__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("since"));
+                            }
+                            since__ = map_.next_value()?;
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Overdue => {
+                            if overdue__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("overdue"));
+                            }
+                            overdue__ = Some(map_.next_value()?);
+                        }
+                    }
+                }
+                Ok(HeldPlace {
+                    node_name: node_name__.unwrap_or_default(),
+                    pool: pool__.unwrap_or_default(),
+                    cause: cause__.unwrap_or_default(),
+                    since: since__,
+                    message: message__.unwrap_or_default(),
+                    overdue: overdue__.unwrap_or_default(),
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.HeldPlace", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for ImportClusterRequest {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -13001,6 +13255,9 @@ impl serde::Serialize for Issuer {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Issuer", len)?;
         if true {
             struct_ser.serialize_field("name", &self.name)?;
@@ -13013,6 +13270,9 @@ impl serde::Serialize for Issuer {
         }
         if true {
             struct_ser.serialize_field("hasClientSecret", &self.has_client_secret)?;
+        }
+        if true {
+            struct_ser.serialize_field("disabledRules", &self.disabled_rules)?;
         }
         struct_ser.end()
     }
@@ -13029,6 +13289,8 @@ impl<'de> serde::Deserialize<'de> for Issuer {
             "audience",
             "has_client_secret",
             "hasClientSecret",
+            "disabled_rules",
+            "disabledRules",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -13037,6 +13299,7 @@ impl<'de> serde::Deserialize<'de> for Issuer {
             Spec,
             Audience,
             HasClientSecret,
+            DisabledRules,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -13062,6 +13325,7 @@ impl<'de> serde::Deserialize<'de> for Issuer {
                             "spec" => Ok(GeneratedField::Spec),
                             "audience" => Ok(GeneratedField::Audience),
                             "hasClientSecret" | "has_client_secret" => Ok(GeneratedField::HasClientSecret),
+                            "disabledRules" | "disabled_rules" => Ok(GeneratedField::DisabledRules),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -13085,6 +13349,7 @@ impl<'de> serde::Deserialize<'de> for Issuer {
                 let mut spec__ = None;
                 let mut audience__ = None;
                 let mut has_client_secret__ = None;
+                let mut disabled_rules__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Name => {
@@ -13111,6 +13376,12 @@ impl<'de> serde::Deserialize<'de> for Issuer {
                             }
                             has_client_secret__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DisabledRules => {
+                            if disabled_rules__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("disabledRules"));
+                            }
+                            disabled_rules__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(Issuer {
@@ -13118,6 +13389,7 @@ impl<'de> serde::Deserialize<'de> for Issuer {
                     spec: spec__,
                     audience: audience__.unwrap_or_default(),
                     has_client_secret: has_client_secret__.unwrap_or_default(),
+                    disabled_rules: disabled_rules__.unwrap_or_default(),
                 })
             }
         }
@@ -13238,6 +13510,9 @@ impl serde::Serialize for IssuerSpec {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.IssuerSpec", len)?;
         if true {
             struct_ser.serialize_field("url", &self.url)?;
@@ -13253,6 +13528,9 @@ impl serde::Serialize for IssuerSpec {
         }
         if true {
             struct_ser.serialize_field("rules", &self.rules)?;
+        }
+        if true {
+            struct_ser.serialize_field("deviceFlow", &self.device_flow)?;
         }
         struct_ser.end()
     }
@@ -13271,6 +13549,8 @@ impl<'de> serde::Deserialize<'de> for IssuerSpec {
             "clientId",
             "scopes",
             "rules",
+            "device_flow",
+            "deviceFlow",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -13280,6 +13560,7 @@ impl<'de> serde::Deserialize<'de> for IssuerSpec {
             ClientId,
             Scopes,
             Rules,
+            DeviceFlow,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -13306,6 +13587,7 @@ impl<'de> serde::Deserialize<'de> for IssuerSpec {
                             "clientId" | "client_id" => Ok(GeneratedField::ClientId),
                             "scopes" => Ok(GeneratedField::Scopes),
                             "rules" => Ok(GeneratedField::Rules),
+                            "deviceFlow" | "device_flow" => Ok(GeneratedField::DeviceFlow),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -13330,6 +13612,7 @@ impl<'de> serde::Deserialize<'de> for IssuerSpec {
                 let mut client_id__ = None;
                 let mut scopes__ = None;
                 let mut rules__ = None;
+                let mut device_flow__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Url => {
@@ -13362,6 +13645,12 @@ impl<'de> serde::Deserialize<'de> for IssuerSpec {
                             }
                             rules__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::DeviceFlow => {
+                            if device_flow__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("deviceFlow"));
+                            }
+                            device_flow__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(IssuerSpec {
@@ -13370,6 +13659,7 @@ impl<'de> serde::Deserialize<'de> for IssuerSpec {
                     client_id: client_id__.unwrap_or_default(),
                     scopes: scopes__.unwrap_or_default(),
                     rules: rules__.unwrap_or_default(),
+                    device_flow: device_flow__.unwrap_or_default(),
                 })
             }
         }
@@ -16374,6 +16664,9 @@ impl serde::Serialize for MaintainNodesRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.MaintainNodesRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -16392,6 +16685,9 @@ impl serde::Serialize for MaintainNodesRequest {
         if true {
             struct_ser.serialize_field("now", &self.now)?;
         }
+        if true {
+            struct_ser.serialize_field("allowQuorumLoss", &self.allow_quorum_loss)?;
+        }
         struct_ser.end()
     }
 }
@@ -16408,6 +16704,8 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
             "action",
             "drain",
             "now",
+            "allow_quorum_loss",
+            "allowQuorumLoss",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -16417,6 +16715,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
             Action,
             Drain,
             Now,
+            AllowQuorumLoss,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -16443,6 +16742,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                             "action" => Ok(GeneratedField::Action),
                             "drain" => Ok(GeneratedField::Drain),
                             "now" => Ok(GeneratedField::Now),
+                            "allowQuorumLoss" | "allow_quorum_loss" => Ok(GeneratedField::AllowQuorumLoss),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -16467,6 +16767,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                 let mut action__ = None;
                 let mut drain__ = None;
                 let mut now__ = None;
+                let mut allow_quorum_loss__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -16499,6 +16800,12 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                             }
                             now__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::AllowQuorumLoss => {
+                            if allow_quorum_loss__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("allowQuorumLoss"));
+                            }
+                            allow_quorum_loss__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(MaintainNodesRequest {
@@ -16507,6 +16814,7 @@ impl<'de> serde::Deserialize<'de> for MaintainNodesRequest {
                     action: action__.unwrap_or_default(),
                     drain: drain__,
                     now: now__.unwrap_or_default(),
+                    allow_quorum_loss: allow_quorum_loss__.unwrap_or_default(),
                 })
             }
         }
@@ -16529,6 +16837,7 @@ impl serde::Serialize for maintain_nodes_request::Action {
             Self::RestartKubelet => "RestartKubelet",
             Self::Patch => "Patch",
             Self::PatchSecurity => "PatchSecurity",
+            Self::PatchRuntime => "PatchRuntime",
         };
         serializer.serialize_str(variant)
     }
@@ -16549,6 +16858,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
             "RestartKubelet",
             "Patch",
             "PatchSecurity",
+            "PatchRuntime",
         ];
 
         struct GeneratedVisitor;
@@ -16598,6 +16908,7 @@ impl<'de> serde::Deserialize<'de> for maintain_nodes_request::Action {
                     "RestartKubelet" => Ok(maintain_nodes_request::Action::RestartKubelet),
                     "Patch" => Ok(maintain_nodes_request::Action::Patch),
                     "PatchSecurity" => Ok(maintain_nodes_request::Action::PatchSecurity),
+                    "PatchRuntime" => Ok(maintain_nodes_request::Action::PatchRuntime),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -17010,6 +17321,9 @@ impl serde::Serialize for Node {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.Node", len)?;
         if true {
             struct_ser.serialize_field("id", &self.id)?;
@@ -17167,9 +17481,6 @@ impl serde::Serialize for Node {
             struct_ser.serialize_field("conditions", &self.conditions)?;
         }
         if true {
-            struct_ser.serialize_field("userReasons", &self.user_reasons)?;
-        }
-        if true {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("configurationGeneration", ToString::to_string(&self.configuration_generation).as_str())?;
@@ -17182,6 +17493,12 @@ impl serde::Serialize for Node {
         }
         if true {
             struct_ser.serialize_field("fenced", &self.fenced)?;
+        }
+        if true {
+            struct_ser.serialize_field("secretsWithheld", &self.secrets_withheld)?;
+        }
+        if true {
+            struct_ser.serialize_field("keysContested", &self.keys_contested)?;
         }
         struct_ser.end()
     }
@@ -17264,8 +17581,6 @@ impl<'de> serde::Deserialize<'de> for Node {
             "rejoins_automatically",
             "rejoinsAutomatically",
             "conditions",
-            "user_reasons",
-            "userReasons",
             "configuration_generation",
             "configurationGeneration",
             "wipe_disks",
@@ -17273,6 +17588,10 @@ impl<'de> serde::Deserialize<'de> for Node {
             "os_installed",
             "osInstalled",
             "fenced",
+            "secrets_withheld",
+            "secretsWithheld",
+            "keys_contested",
+            "keysContested",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -17326,11 +17645,12 @@ impl<'de> serde::Deserialize<'de> for Node {
             DeviceKey,
             RejoinsAutomatically,
             Conditions,
-            UserReasons,
             ConfigurationGeneration,
             WipeDisks,
             OsInstalled,
             Fenced,
+            SecretsWithheld,
+            KeysContested,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -17401,11 +17721,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                             "deviceKey" | "device_key" => Ok(GeneratedField::DeviceKey),
                             "rejoinsAutomatically" | "rejoins_automatically" => Ok(GeneratedField::RejoinsAutomatically),
                             "conditions" => Ok(GeneratedField::Conditions),
-                            "userReasons" | "user_reasons" => Ok(GeneratedField::UserReasons),
                             "configurationGeneration" | "configuration_generation" => Ok(GeneratedField::ConfigurationGeneration),
                             "wipeDisks" | "wipe_disks" => Ok(GeneratedField::WipeDisks),
                             "osInstalled" | "os_installed" => Ok(GeneratedField::OsInstalled),
                             "fenced" => Ok(GeneratedField::Fenced),
+                            "secretsWithheld" | "secrets_withheld" => Ok(GeneratedField::SecretsWithheld),
+                            "keysContested" | "keys_contested" => Ok(GeneratedField::KeysContested),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -17474,11 +17795,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                 let mut device_key__ = None;
                 let mut rejoins_automatically__ = None;
                 let mut conditions__ = None;
-                let mut user_reasons__ = None;
                 let mut configuration_generation__ = None;
                 let mut wipe_disks__ = None;
                 let mut os_installed__ = None;
                 let mut fenced__ = None;
+                let mut secrets_withheld__ = None;
+                let mut keys_contested__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Id => {
@@ -17781,12 +18103,6 @@ impl<'de> serde::Deserialize<'de> for Node {
                             }
                             conditions__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::UserReasons => {
-                            if user_reasons__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("userReasons"));
-                            }
-                            user_reasons__ = Some(map_.next_value()?);
-                        }
                         GeneratedField::ConfigurationGeneration => {
                             if configuration_generation__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("configurationGeneration"));
@@ -17812,6 +18128,18 @@ impl<'de> serde::Deserialize<'de> for Node {
                                 return Err(serde::de::Error::duplicate_field("fenced"));
                             }
                             fenced__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::SecretsWithheld => {
+                            if secrets_withheld__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("secretsWithheld"));
+                            }
+                            secrets_withheld__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::KeysContested => {
+                            if keys_contested__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keysContested"));
+                            }
+                            keys_contested__ = Some(map_.next_value()?);
                         }
                     }
                 }
@@ -17865,11 +18193,12 @@ impl<'de> serde::Deserialize<'de> for Node {
                     device_key: device_key__.unwrap_or_default(),
                     rejoins_automatically: rejoins_automatically__.unwrap_or_default(),
                     conditions: conditions__.unwrap_or_default(),
-                    user_reasons: user_reasons__.unwrap_or_default(),
                     configuration_generation: configuration_generation__.unwrap_or_default(),
                     wipe_disks: wipe_disks__.unwrap_or_default(),
                     os_installed: os_installed__.unwrap_or_default(),
                     fenced: fenced__.unwrap_or_default(),
+                    secrets_withheld: secrets_withheld__.unwrap_or_default(),
+                    keys_contested: keys_contested__.unwrap_or_default(),
                 })
             }
         }
@@ -18394,6 +18723,9 @@ impl serde::Serialize for NodeRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.NodeRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -18406,6 +18738,9 @@ impl serde::Serialize for NodeRequest {
         }
         if true {
             struct_ser.serialize_field("force", &self.force)?;
+        }
+        if true {
+            struct_ser.serialize_field("keyFingerprint", &self.key_fingerprint)?;
         }
         struct_ser.end()
     }
@@ -18422,6 +18757,8 @@ impl<'de> serde::Deserialize<'de> for NodeRequest {
             "node",
             "reason",
             "force",
+            "key_fingerprint",
+            "keyFingerprint",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -18430,6 +18767,7 @@ impl<'de> serde::Deserialize<'de> for NodeRequest {
             Node,
             Reason,
             Force,
+            KeyFingerprint,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -18455,6 +18793,7 @@ impl<'de> serde::Deserialize<'de> for NodeRequest {
                             "node" => Ok(GeneratedField::Node),
                             "reason" => Ok(GeneratedField::Reason),
                             "force" => Ok(GeneratedField::Force),
+                            "keyFingerprint" | "key_fingerprint" => Ok(GeneratedField::KeyFingerprint),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -18478,6 +18817,7 @@ impl<'de> serde::Deserialize<'de> for NodeRequest {
                 let mut node__ = None;
                 let mut reason__ = None;
                 let mut force__ = None;
+                let mut key_fingerprint__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -18504,6 +18844,12 @@ impl<'de> serde::Deserialize<'de> for NodeRequest {
                             }
                             force__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::KeyFingerprint => {
+                            if key_fingerprint__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("keyFingerprint"));
+                            }
+                            key_fingerprint__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(NodeRequest {
@@ -18511,6 +18857,7 @@ impl<'de> serde::Deserialize<'de> for NodeRequest {
                     node: node__.unwrap_or_default(),
                     reason: reason__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
+                    key_fingerprint: key_fingerprint__.unwrap_or_default(),
                 })
             }
         }
@@ -19440,6 +19787,149 @@ impl<'de> serde::Deserialize<'de> for OperationRequest {
         deserializer.deserialize_struct("muster.admin.v1.OperationRequest", FIELDS, GeneratedVisitor)
     }
 }
+impl serde::Serialize for PendingPowerCut {
+    #[allow(deprecated)]
+    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
+    where
+        S: serde::Serializer,
+    {
+        use serde::ser::SerializeStruct;
+        let mut len = 0;
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        if true {
+            len += 1;
+        }
+        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PendingPowerCut", len)?;
+        if true {
+            struct_ser.serialize_field("nodeName", &self.node_name)?;
+        }
+        if true {
+            struct_ser.serialize_field("operation", &self.operation)?;
+        }
+        if true {
+            struct_ser.serialize_field("message", &self.message)?;
+        }
+        if let Some(v) = self.expires.as_ref() {
+            struct_ser.serialize_field("expires", v)?;
+        }
+        struct_ser.end()
+    }
+}
+impl<'de> serde::Deserialize<'de> for PendingPowerCut {
+    #[allow(deprecated)]
+    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
+    where
+        D: serde::Deserializer<'de>,
+    {
+        const FIELDS: &[&str] = &[
+            "node_name",
+            "nodeName",
+            "operation",
+            "message",
+            "expires",
+        ];
+
+        #[allow(clippy::enum_variant_names)]
+        enum GeneratedField {
+            NodeName,
+            Operation,
+            Message,
+            Expires,
+        }
+        impl<'de> serde::Deserialize<'de> for GeneratedField {
+            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
+            where
+                D: serde::Deserializer<'de>,
+            {
+                struct GeneratedVisitor;
+
+                impl serde::de::Visitor<'_> for GeneratedVisitor {
+                    type Value = GeneratedField;
+
+                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                        write!(formatter, "expected one of: {:?}", &FIELDS)
+                    }
+
+                    #[allow(unused_variables)]
+                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
+                    where
+                        E: serde::de::Error,
+                    {
+                        match value {
+                            "nodeName" | "node_name" => Ok(GeneratedField::NodeName),
+                            "operation" => Ok(GeneratedField::Operation),
+                            "message" => Ok(GeneratedField::Message),
+                            "expires" => Ok(GeneratedField::Expires),
+                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
+                        }
+                    }
+                }
+                deserializer.deserialize_identifier(GeneratedVisitor)
+            }
+        }
+        struct GeneratedVisitor;
+        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
+            type Value = PendingPowerCut;
+
+            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str("struct muster.admin.v1.PendingPowerCut")
+            }
+
+            fn visit_map<V>(self, mut map_: V) -> std::result::Result<PendingPowerCut, V::Error>
+                where
+                    V: serde::de::MapAccess<'de>,
+            {
+                let mut node_name__ = None;
+                let mut operation__ = None;
+                let mut message__ = None;
+                let mut expires__ = None;
+                while let Some(k) = map_.next_key()? {
+                    match k {
+                        GeneratedField::NodeName => {
+                            if node_name__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("nodeName"));
+                            }
+                            node_name__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Operation => {
+                            if operation__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("operation"));
+                            }
+                            operation__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Message => {
+                            if message__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("message"));
+                            }
+                            message__ = Some(map_.next_value()?);
+                        }
+                        GeneratedField::Expires => {
+                            if expires__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("expires"));
+                            }
+                            expires__ = map_.next_value()?;
+                        }
+                    }
+                }
+                Ok(PendingPowerCut {
+                    node_name: node_name__.unwrap_or_default(),
+                    operation: operation__.unwrap_or_default(),
+                    message: message__.unwrap_or_default(),
+                    expires: expires__,
+                })
+            }
+        }
+        deserializer.deserialize_struct("muster.admin.v1.PendingPowerCut", FIELDS, GeneratedVisitor)
+    }
+}
 impl serde::Serialize for PhaseCount {
     #[allow(deprecated)]
     fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
@@ -20017,6 +20507,9 @@ impl serde::Serialize for PowerRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.PowerRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -20047,6 +20540,9 @@ impl serde::Serialize for PowerRequest {
         if let Some(v) = self.drain.as_ref() {
             struct_ser.serialize_field("drain", v)?;
         }
+        if true {
+            struct_ser.serialize_field("allowQuorumLoss", &self.allow_quorum_loss)?;
+        }
         struct_ser.end()
     }
 }
@@ -20070,6 +20566,8 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
             "batch_size",
             "batchSize",
             "drain",
+            "allow_quorum_loss",
+            "allowQuorumLoss",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -20083,6 +20581,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
             TrustBootNetwork,
             BatchSize,
             Drain,
+            AllowQuorumLoss,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -20113,6 +20612,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                             "trustBootNetwork" | "trust_boot_network" => Ok(GeneratedField::TrustBootNetwork),
                             "batchSize" | "batch_size" => Ok(GeneratedField::BatchSize),
                             "drain" => Ok(GeneratedField::Drain),
+                            "allowQuorumLoss" | "allow_quorum_loss" => Ok(GeneratedField::AllowQuorumLoss),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -20141,6 +20641,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                 let mut trust_boot_network__ = None;
                 let mut batch_size__ = None;
                 let mut drain__ = None;
+                let mut allow_quorum_loss__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -20199,6 +20700,12 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                             }
                             drain__ = map_.next_value()?;
                         }
+                        GeneratedField::AllowQuorumLoss => {
+                            if allow_quorum_loss__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("allowQuorumLoss"));
+                            }
+                            allow_quorum_loss__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(PowerRequest {
@@ -20211,6 +20718,7 @@ impl<'de> serde::Deserialize<'de> for PowerRequest {
                     trust_boot_network: trust_boot_network__.unwrap_or_default(),
                     batch_size: batch_size__.unwrap_or_default(),
                     drain: drain__,
+                    allow_quorum_loss: allow_quorum_loss__.unwrap_or_default(),
                 })
             }
         }
@@ -20233,6 +20741,7 @@ impl serde::Serialize for power_request::Action {
             Self::Unfence => "Unfence",
             Self::Provision => "Provision",
             Self::Reinstall => "Reinstall",
+            Self::Release => "Release",
         };
         serializer.serialize_str(variant)
     }
@@ -20253,6 +20762,7 @@ impl<'de> serde::Deserialize<'de> for power_request::Action {
             "Unfence",
             "Provision",
             "Reinstall",
+            "Release",
         ];
 
         struct GeneratedVisitor;
@@ -20302,6 +20812,7 @@ impl<'de> serde::Deserialize<'de> for power_request::Action {
                     "Unfence" => Ok(power_request::Action::Unfence),
                     "Provision" => Ok(power_request::Action::Provision),
                     "Reinstall" => Ok(power_request::Action::Reinstall),
+                    "Release" => Ok(power_request::Action::Release),
                     _ => Err(serde::de::Error::unknown_variant(value, FIELDS)),
                 }
             }
@@ -20587,6 +21098,7 @@ impl serde::Serialize for problem::Kind {
             Self::NotReady => "NotReady",
             Self::NoNetworkPlugin => "NoNetworkPlugin",
             Self::Locked => "Locked",
+            Self::SecretsWithheld => "SecretsWithheld",
             Self::UserBindingsOutdated => "UserBindingsOutdated",
             Self::Failed => "Failed",
             Self::InstallFailing => "InstallFailing",
@@ -20641,6 +21153,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
             "NotReady",
             "NoNetworkPlugin",
             "Locked",
+            "SecretsWithheld",
             "UserBindingsOutdated",
             "Failed",
             "InstallFailing",
@@ -20724,6 +21237,7 @@ impl<'de> serde::Deserialize<'de> for problem::Kind {
                     "NotReady" => Ok(problem::Kind::NotReady),
                     "NoNetworkPlugin" => Ok(problem::Kind::NoNetworkPlugin),
                     "Locked" => Ok(problem::Kind::Locked),
+                    "SecretsWithheld" => Ok(problem::Kind::SecretsWithheld),
                     "UserBindingsOutdated" => Ok(problem::Kind::UserBindingsOutdated),
                     "Failed" => Ok(problem::Kind::Failed),
                     "InstallFailing" => Ok(problem::Kind::InstallFailing),
@@ -22942,6 +23456,9 @@ impl serde::Serialize for RestoreClusterRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestoreClusterRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -22966,6 +23483,9 @@ impl serde::Serialize for RestoreClusterRequest {
         if true {
             struct_ser.serialize_field("unlessQuorum", &self.unless_quorum)?;
         }
+        if true {
+            struct_ser.serialize_field("replaceKeys", &self.replace_keys)?;
+        }
         struct_ser.end()
     }
 }
@@ -22987,6 +23507,8 @@ impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
             "dryRun",
             "unless_quorum",
             "unlessQuorum",
+            "replace_keys",
+            "replaceKeys",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -22998,6 +23520,7 @@ impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
             PoweredOff,
             DryRun,
             UnlessQuorum,
+            ReplaceKeys,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -23026,6 +23549,7 @@ impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
                             "poweredOff" | "powered_off" => Ok(GeneratedField::PoweredOff),
                             "dryRun" | "dry_run" => Ok(GeneratedField::DryRun),
                             "unlessQuorum" | "unless_quorum" => Ok(GeneratedField::UnlessQuorum),
+                            "replaceKeys" | "replace_keys" => Ok(GeneratedField::ReplaceKeys),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -23052,6 +23576,7 @@ impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
                 let mut powered_off__ = None;
                 let mut dry_run__ = None;
                 let mut unless_quorum__ = None;
+                let mut replace_keys__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -23098,6 +23623,12 @@ impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
                             }
                             unless_quorum__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ReplaceKeys => {
+                            if replace_keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("replaceKeys"));
+                            }
+                            replace_keys__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RestoreClusterRequest {
@@ -23108,6 +23639,7 @@ impl<'de> serde::Deserialize<'de> for RestoreClusterRequest {
                     powered_off: powered_off__.unwrap_or_default(),
                     dry_run: dry_run__.unwrap_or_default(),
                     unless_quorum: unless_quorum__.unwrap_or_default(),
+                    replace_keys: replace_keys__.unwrap_or_default(),
                 })
             }
         }
@@ -23274,6 +23806,9 @@ impl serde::Serialize for RestorePlan {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RestorePlan", len)?;
         if true {
             struct_ser.serialize_field("operations", &self.operations)?;
@@ -23296,6 +23831,9 @@ impl serde::Serialize for RestorePlan {
         if true {
             struct_ser.serialize_field("warnings", &self.warnings)?;
         }
+        if true {
+            struct_ser.serialize_field("replacesKeys", &self.replaces_keys)?;
+        }
         struct_ser.end()
     }
 }
@@ -23314,6 +23852,8 @@ impl<'de> serde::Deserialize<'de> for RestorePlan {
             "unreachable",
             "joining",
             "warnings",
+            "replaces_keys",
+            "replacesKeys",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -23325,6 +23865,7 @@ impl<'de> serde::Deserialize<'de> for RestorePlan {
             Unreachable,
             Joining,
             Warnings,
+            ReplacesKeys,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -23353,6 +23894,7 @@ impl<'de> serde::Deserialize<'de> for RestorePlan {
                             "unreachable" => Ok(GeneratedField::Unreachable),
                             "joining" => Ok(GeneratedField::Joining),
                             "warnings" => Ok(GeneratedField::Warnings),
+                            "replacesKeys" | "replaces_keys" => Ok(GeneratedField::ReplacesKeys),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -23379,6 +23921,7 @@ impl<'de> serde::Deserialize<'de> for RestorePlan {
                 let mut unreachable__ = None;
                 let mut joining__ = None;
                 let mut warnings__ = None;
+                let mut replaces_keys__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Operations => {
@@ -23423,6 +23966,12 @@ impl<'de> serde::Deserialize<'de> for RestorePlan {
                             }
                             warnings__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ReplacesKeys => {
+                            if replaces_keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("replacesKeys"));
+                            }
+                            replaces_keys__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RestorePlan {
@@ -23433,6 +23982,7 @@ impl<'de> serde::Deserialize<'de> for RestorePlan {
                     unreachable: unreachable__.unwrap_or_default(),
                     joining: joining__.unwrap_or_default(),
                     warnings: warnings__.unwrap_or_default(),
+                    replaces_keys: replaces_keys__.unwrap_or_default(),
                 })
             }
         }
@@ -24115,6 +24665,9 @@ impl serde::Serialize for RolloutOptions {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RolloutOptions", len)?;
         if true {
             struct_ser.serialize_field("now", &self.now)?;
@@ -24130,6 +24683,9 @@ impl serde::Serialize for RolloutOptions {
         }
         if let Some(v) = self.drain.as_ref() {
             struct_ser.serialize_field("drain", v)?;
+        }
+        if true {
+            struct_ser.serialize_field("allowQuorumLoss", &self.allow_quorum_loss)?;
         }
         struct_ser.end()
     }
@@ -24149,6 +24705,8 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
             "allow_unknown_version",
             "allowUnknownVersion",
             "drain",
+            "allow_quorum_loss",
+            "allowQuorumLoss",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -24158,6 +24716,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
             OverwriteDrift,
             AllowUnknownVersion,
             Drain,
+            AllowQuorumLoss,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -24184,6 +24743,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                             "overwriteDrift" | "overwrite_drift" => Ok(GeneratedField::OverwriteDrift),
                             "allowUnknownVersion" | "allow_unknown_version" => Ok(GeneratedField::AllowUnknownVersion),
                             "drain" => Ok(GeneratedField::Drain),
+                            "allowQuorumLoss" | "allow_quorum_loss" => Ok(GeneratedField::AllowQuorumLoss),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -24208,6 +24768,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                 let mut overwrite_drift__ = None;
                 let mut allow_unknown_version__ = None;
                 let mut drain__ = None;
+                let mut allow_quorum_loss__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::Now => {
@@ -24240,6 +24801,12 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                             }
                             drain__ = map_.next_value()?;
                         }
+                        GeneratedField::AllowQuorumLoss => {
+                            if allow_quorum_loss__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("allowQuorumLoss"));
+                            }
+                            allow_quorum_loss__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RolloutOptions {
@@ -24248,6 +24815,7 @@ impl<'de> serde::Deserialize<'de> for RolloutOptions {
                     overwrite_drift: overwrite_drift__.unwrap_or_default(),
                     allow_unknown_version: allow_unknown_version__.unwrap_or_default(),
                     drain: drain__,
+                    allow_quorum_loss: allow_quorum_loss__.unwrap_or_default(),
                 })
             }
         }

@@ -287,8 +287,8 @@ pub struct NamedNode {
     #[prost(string, tag = "1")]
     pub address: ::prost::alloc::string::String,
     /// The selector that the machine must match. Empty if the hardware is not known in advance.
-    #[prost(message, optional, tag = "2")]
-    pub r#match: ::core::option::Option<Selector>,
+    #[prost(message, optional, boxed, tag = "2")]
+    pub r#match: ::core::option::Option<::prost::alloc::boxed::Box<Selector>>,
     /// The Kubernetes node name.
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
@@ -296,8 +296,8 @@ pub struct NamedNode {
     #[prost(string, tag = "4")]
     pub provider_id: ::prost::alloc::string::String,
     /// The host settings that the machine has in addition to its pool's.
-    #[prost(message, optional, tag = "5")]
-    pub host: ::core::option::Option<HostSettings>,
+    #[prost(message, optional, boxed, tag = "5")]
+    pub host: ::core::option::Option<::prost::alloc::boxed::Box<HostSettings>>,
     /// The labels of the Node, which add to and override those of its pool.
     #[prost(btree_map = "string, string", tag = "6")]
     pub labels: ::prost::alloc::collections::BTreeMap<
@@ -305,8 +305,8 @@ pub struct NamedNode {
         ::prost::alloc::string::String,
     >,
     /// The disk for the pool's OS image. Replaces the pool's `install.disk`.
-    #[prost(message, optional, tag = "7")]
-    pub disk: ::core::option::Option<DiskSelector>,
+    #[prost(message, optional, boxed, tag = "7")]
+    pub disk: ::core::option::Option<::prost::alloc::boxed::Box<DiskSelector>>,
 }
 /// A template for the package repository of each Kubernetes version. URLs may contain `{minor}`
 /// (`1.34`), `{version}` (`1.34.3`) and `{format}` (`deb` or `rpm`).
@@ -350,8 +350,8 @@ pub struct Pool {
     #[prost(string, tag = "4")]
     pub discovery: ::prost::alloc::string::String,
     /// The default options for drains of the pool's nodes.
-    #[prost(message, optional, tag = "5")]
-    pub drain: ::core::option::Option<DrainOptions>,
+    #[prost(message, optional, boxed, tag = "5")]
+    pub drain: ::core::option::Option<::prost::alloc::boxed::Box<DrainOptions>>,
     /// Whether a worker that has no disk and no TPM may store its device key in firmware variables.
     /// The device key is the private key that identifies the machine across reboots. Anyone with
     /// root access can copy a key stored this way.
@@ -372,8 +372,8 @@ pub struct Pool {
         ::prost::alloc::string::String,
     >,
     /// The selector for machines that belong in this pool.
-    #[prost(message, optional, tag = "10")]
-    pub r#match: ::core::option::Option<Selector>,
+    #[prost(message, optional, boxed, tag = "10")]
+    pub r#match: ::core::option::Option<::prost::alloc::boxed::Box<Selector>>,
     /// The maximum number of workers that may be unavailable at once: a number, or a percentage
     /// such as `10%`.
     #[prost(string, tag = "11")]
@@ -409,15 +409,15 @@ pub struct Pool {
     #[prost(bool, tag = "19")]
     pub unsafe_skip_ca_verification: bool,
     /// The operating system and the node software that the agent installs before a join.
-    #[prost(message, optional, tag = "20")]
-    pub install: ::core::option::Option<Install>,
+    #[prost(message, optional, boxed, tag = "20")]
+    pub install: ::core::option::Option<::prost::alloc::boxed::Box<Install>>,
     /// The number of workers whose update may fail, after the pool's canary has passed, before the
     /// rollout stops.
     #[prost(uint32, tag = "21")]
     pub max_failed: u32,
     /// The host settings that the pool's machines have in addition to the cluster's.
-    #[prost(message, optional, tag = "22")]
-    pub host: ::core::option::Option<HostSettings>,
+    #[prost(message, optional, boxed, tag = "22")]
+    pub host: ::core::option::Option<::prost::alloc::boxed::Box<HostSettings>>,
     /// The OS updates that Muster installs on the pool's machines during maintenance windows.
     /// One of: none, security, all.
     #[prost(string, tag = "23")]

@@ -703,6 +703,8 @@ pub mod refused {
         Unavailable = 19,
         /// A liveness probe. The agent should reconnect immediately.
         Probe = 20,
+        /// Another machine holds the same keys. The agent should enrol with new ones.
+        KeyCopied = 40,
         /// This and the following reasons apply only to joining servers.
         ServerTokenUnknown = 21,
         ServerTokenExpired = 22,
@@ -740,6 +742,7 @@ pub mod refused {
                 Self::Exists => "Exists",
                 Self::Unavailable => "Unavailable",
                 Self::Probe => "Probe",
+                Self::KeyCopied => "KeyCopied",
                 Self::ServerTokenUnknown => "ServerTokenUnknown",
                 Self::ServerTokenExpired => "ServerTokenExpired",
                 Self::ServerTokenSpent => "ServerTokenSpent",
@@ -773,6 +776,7 @@ pub mod refused {
                 "Exists" => Some(Self::Exists),
                 "Unavailable" => Some(Self::Unavailable),
                 "Probe" => Some(Self::Probe),
+                "KeyCopied" => Some(Self::KeyCopied),
                 "ServerTokenUnknown" => Some(Self::ServerTokenUnknown),
                 "ServerTokenExpired" => Some(Self::ServerTokenExpired),
                 "ServerTokenSpent" => Some(Self::ServerTokenSpent),

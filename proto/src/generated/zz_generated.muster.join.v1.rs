@@ -125,6 +125,9 @@ pub struct Hello {
     /// share one key.
     #[prost(fixed64, tag = "7")]
     pub instance: u64,
+    /// Whether a server has ended this instance's previous stream because another one replaced it.
+    #[prost(bool, tag = "21")]
+    pub was_taken_over: bool,
     /// The job kinds that this agent supports (see Step.kind). It receives no tasks or user-requested
     /// jobs of other kinds.
     #[prost(string, repeated, tag = "10")]
@@ -197,6 +200,10 @@ pub struct Instruction {
     /// and for a node whose logs were requested since its agent connected.
     #[prost(bool, tag = "39")]
     pub wants_tunnel: bool,
+    /// Whether the agent must renew its keys now, because they may have been copied. Jobs with a
+    /// payload are not open until then.
+    #[prost(bool, tag = "40")]
+    pub wants_new_keys: bool,
     /// The virtual IPs that this node must run keepalived for.
     #[prost(message, repeated, tag = "45")]
     pub virtual_ips: ::prost::alloc::vec::Vec<super::super::job::v1::VirtualIp>,
@@ -433,6 +440,9 @@ pub struct RenewRequest {
     /// The device key proof. Required if the node has a device key.
     #[prost(message, optional, tag = "3")]
     pub device_key: ::core::option::Option<super::super::enrolment::v1::DeviceKeyProof>,
+    /// The new HPKE public key, to which secrets are sealed once the new certificate is used.
+    #[prost(bytes = "vec", tag = "4")]
+    pub sealing_public_key: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RenewResponse {
@@ -687,8 +697,8 @@ pub mod join_service_client {
                 .insert(GrpcMethod::new("muster.join.v1.JoinService", "Attach"));
             self.inner.streaming(req, path, codec).await
         }
-        /// Issues a certificate for a new key. The old identity stays valid until the new one is first
-        /// used.
+        /// Registers new keys, and issues a certificate. The old identity stays valid until the new one is
+        /// first used.
         pub async fn renew(
             &mut self,
             request: impl tonic::IntoRequest<super::RenewRequest>,
@@ -876,8 +886,8 @@ pub mod join_service_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::AgentMessage>>,
         ) -> std::result::Result<tonic::Response<Self::AttachStream>, tonic::Status>;
-        /// Issues a certificate for a new key. The old identity stays valid until the new one is first
-        /// used.
+        /// Registers new keys, and issues a certificate. The old identity stays valid until the new one is
+        /// first used.
         async fn renew(
             &self,
             request: tonic::Request<super::RenewRequest>,

@@ -1120,6 +1120,9 @@ impl serde::Serialize for Hello {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.Hello", len)?;
         if true {
             struct_ser.serialize_field("agentVersion", &self.agent_version)?;
@@ -1145,6 +1148,9 @@ impl serde::Serialize for Hello {
             #[allow(clippy::needless_borrow)]
             #[allow(clippy::needless_borrows_for_generic_args)]
             struct_ser.serialize_field("instance", ToString::to_string(&self.instance).as_str())?;
+        }
+        if true {
+            struct_ser.serialize_field("wasTakenOver", &self.was_taken_over)?;
         }
         if true {
             struct_ser.serialize_field("jobKinds", &self.job_kinds)?;
@@ -1173,6 +1179,8 @@ impl<'de> serde::Deserialize<'de> for Hello {
             "generation",
             "simulated",
             "instance",
+            "was_taken_over",
+            "wasTakenOver",
             "job_kinds",
             "jobKinds",
             "log_position",
@@ -1188,6 +1196,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
             Generation,
             Simulated,
             Instance,
+            WasTakenOver,
             JobKinds,
             LogPosition,
         }
@@ -1218,6 +1227,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                             "generation" => Ok(GeneratedField::Generation),
                             "simulated" => Ok(GeneratedField::Simulated),
                             "instance" => Ok(GeneratedField::Instance),
+                            "wasTakenOver" | "was_taken_over" => Ok(GeneratedField::WasTakenOver),
                             "jobKinds" | "job_kinds" => Ok(GeneratedField::JobKinds),
                             "logPosition" | "log_position" => Ok(GeneratedField::LogPosition),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
@@ -1246,6 +1256,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                 let mut generation__ = None;
                 let mut simulated__ = None;
                 let mut instance__ = None;
+                let mut was_taken_over__ = None;
                 let mut job_kinds__ = None;
                 let mut log_position__ = None;
                 while let Some(k) = map_.next_key()? {
@@ -1296,6 +1307,12 @@ impl<'de> serde::Deserialize<'de> for Hello {
                                 Some(map_.next_value::<::pbjson::private::NumberDeserialize<_>>()?.0)
                             ;
                         }
+                        GeneratedField::WasTakenOver => {
+                            if was_taken_over__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("wasTakenOver"));
+                            }
+                            was_taken_over__ = Some(map_.next_value()?);
+                        }
                         GeneratedField::JobKinds => {
                             if job_kinds__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("jobKinds"));
@@ -1320,6 +1337,7 @@ impl<'de> serde::Deserialize<'de> for Hello {
                     generation: generation__.unwrap_or_default(),
                     simulated: simulated__.unwrap_or_default(),
                     instance: instance__.unwrap_or_default(),
+                    was_taken_over: was_taken_over__.unwrap_or_default(),
                     job_kinds: job_kinds__.unwrap_or_default(),
                     log_position: log_position__.unwrap_or_default(),
                 })
@@ -1336,6 +1354,9 @@ impl serde::Serialize for Instruction {
     {
         use serde::ser::SerializeStruct;
         let mut len = 0;
+        if true {
+            len += 1;
+        }
         if true {
             len += 1;
         }
@@ -1429,6 +1450,9 @@ impl serde::Serialize for Instruction {
             struct_ser.serialize_field("wantsTunnel", &self.wants_tunnel)?;
         }
         if true {
+            struct_ser.serialize_field("wantsNewKeys", &self.wants_new_keys)?;
+        }
+        if true {
             struct_ser.serialize_field("virtualIps", &self.virtual_ips)?;
         }
         struct_ser.end()
@@ -1460,6 +1484,8 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             "wantsFirmwareKey",
             "wants_tunnel",
             "wantsTunnel",
+            "wants_new_keys",
+            "wantsNewKeys",
             "virtual_ips",
             "virtualIps",
         ];
@@ -1480,6 +1506,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
             Requirements,
             WantsFirmwareKey,
             WantsTunnel,
+            WantsNewKeys,
             VirtualIps,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -1516,6 +1543,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             "requirements" => Ok(GeneratedField::Requirements),
                             "wantsFirmwareKey" | "wants_firmware_key" => Ok(GeneratedField::WantsFirmwareKey),
                             "wantsTunnel" | "wants_tunnel" => Ok(GeneratedField::WantsTunnel),
+                            "wantsNewKeys" | "wants_new_keys" => Ok(GeneratedField::WantsNewKeys),
                             "virtualIps" | "virtual_ips" => Ok(GeneratedField::VirtualIps),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -1550,6 +1578,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                 let mut requirements__ = None;
                 let mut wants_firmware_key__ = None;
                 let mut wants_tunnel__ = None;
+                let mut wants_new_keys__ = None;
                 let mut virtual_ips__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -1644,6 +1673,12 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                             }
                             wants_tunnel__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::WantsNewKeys => {
+                            if wants_new_keys__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("wantsNewKeys"));
+                            }
+                            wants_new_keys__ = Some(map_.next_value()?);
+                        }
                         GeneratedField::VirtualIps => {
                             if virtual_ips__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("virtualIps"));
@@ -1667,6 +1702,7 @@ impl<'de> serde::Deserialize<'de> for Instruction {
                     requirements: requirements__,
                     wants_firmware_key: wants_firmware_key__.unwrap_or_default(),
                     wants_tunnel: wants_tunnel__.unwrap_or_default(),
+                    wants_new_keys: wants_new_keys__.unwrap_or_default(),
                     virtual_ips: virtual_ips__.unwrap_or_default(),
                 })
             }
@@ -2572,6 +2608,9 @@ impl serde::Serialize for RenewRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.join.v1.RenewRequest", len)?;
         if true {
             #[allow(clippy::needless_borrow)]
@@ -2585,6 +2624,11 @@ impl serde::Serialize for RenewRequest {
         }
         if let Some(v) = self.device_key.as_ref() {
             struct_ser.serialize_field("deviceKey", v)?;
+        }
+        if true {
+            #[allow(clippy::needless_borrow)]
+            #[allow(clippy::needless_borrows_for_generic_args)]
+            struct_ser.serialize_field("sealingPublicKey", pbjson::private::base64::encode(&self.sealing_public_key).as_str())?;
         }
         struct_ser.end()
     }
@@ -2601,6 +2645,8 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
             "generation",
             "device_key",
             "deviceKey",
+            "sealing_public_key",
+            "sealingPublicKey",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -2608,6 +2654,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
             CsrDer,
             Generation,
             DeviceKey,
+            SealingPublicKey,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -2632,6 +2679,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                             "csrDer" | "csr_der" => Ok(GeneratedField::CsrDer),
                             "generation" => Ok(GeneratedField::Generation),
                             "deviceKey" | "device_key" => Ok(GeneratedField::DeviceKey),
+                            "sealingPublicKey" | "sealing_public_key" => Ok(GeneratedField::SealingPublicKey),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -2654,6 +2702,7 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                 let mut csr_der__ = None;
                 let mut generation__ = None;
                 let mut device_key__ = None;
+                let mut sealing_public_key__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::CsrDer => {
@@ -2678,12 +2727,21 @@ impl<'de> serde::Deserialize<'de> for RenewRequest {
                             }
                             device_key__ = map_.next_value()?;
                         }
+                        GeneratedField::SealingPublicKey => {
+                            if sealing_public_key__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("sealingPublicKey"));
+                            }
+                            sealing_public_key__ = 
+                                Some(map_.next_value::<::pbjson::private::BytesDeserialize<_>>()?.0)
+                            ;
+                        }
                     }
                 }
                 Ok(RenewRequest {
                     csr_der: csr_der__.unwrap_or_default(),
                     generation: generation__.unwrap_or_default(),
                     device_key: device_key__,
+                    sealing_public_key: sealing_public_key__.unwrap_or_default(),
                 })
             }
         }

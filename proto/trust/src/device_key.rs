@@ -36,6 +36,8 @@ pub enum Subject<'a> {
         certificate: &'a [u8],
         /// The DER-encoded CSR for the node's new TLS key.
         csr: &'a [u8],
+        /// The node's new HPKE public key.
+        sealing_key: &'a [u8],
     },
 }
 
@@ -46,7 +48,7 @@ impl Subject<'_> {
             Self::Enrolment { fleet, nonce, csr, sealing_key } => {
                 vec![b"enrolment", fleet.as_bytes(), nonce, csr, sealing_key]
             }
-            Self::Renewal { certificate, csr } => vec![b"renewal", certificate, csr],
+            Self::Renewal { certificate, csr, sealing_key } => vec![b"renewal", certificate, csr, sealing_key],
         };
         let mut bytes = b"muster/device-key/v1\0".to_vec();
         for part in parts {

@@ -13,6 +13,7 @@ mod node_tokens;
 pub(crate) mod output;
 mod rbac;
 pub(crate) mod restore;
+pub(crate) mod sources;
 
 use muster_cluster::Role;
 use muster_proto::admin::v1::Cluster;

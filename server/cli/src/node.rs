@@ -65,7 +65,7 @@ impl NodeAction {
             }
             NodeAction::Remove => !node.name.is_empty(),
             NodeAction::Lock => !node.name.is_empty() && !node.locked,
-            NodeAction::Unlock => node.locked,
+            NodeAction::Unlock => node.locked || !node.secrets_withheld.is_empty(),
         }
     }
 
@@ -150,14 +150,21 @@ pub(super) async fn run(
         NodeCommand::Remove(args) => return Box::pin(remove::run(args, session, cluster, console)).await,
         NodeCommand::Replace(args) => return Box::pin(remove::replace(&args, session, cluster, console)).await,
         NodeCommand::Lock(args) => (NodeAction::Lock, args),
-        NodeCommand::Unlock(args) => (NodeAction::Unlock, args),
+        NodeCommand::Unlock(args) => {
+            let reason = args.nodes.reason.clone().unwrap_or_default();
+            let request =
+                NodeRequest { reason, key_fingerprint: args.fingerprint.unwrap_or_default(), ..Default::default() };
+            return apply_action(NodeAction::Unlock, &args.nodes, request, session, cluster, console).await;
+        }
     };
-    apply_action(action, &args, session, cluster, console).await
+    let request = NodeRequest { reason: args.reason.clone().unwrap_or_default(), ..Default::default() };
+    apply_action(action, &args, request, session, cluster, console).await
 }
 
 async fn apply_action(
     action: NodeAction,
     args: &NodeArgs,
+    request: NodeRequest,
     session: &Session,
     cluster: Option<&str>,
     console: &mut Console,
@@ -167,7 +174,7 @@ async fn apply_action(
     if let Some(question) = action.question().or(args.selector.as_ref().map(|_| action.into())) {
         confirm_nodes(question, &nodes, args.yes, console)?;
     }
-    call_for_each(action, &nodes, args.reason.as_deref().unwrap_or_default(), session, console).await
+    call_for_each(action, &nodes, &request, session, console).await
 }
 
 /// Asks the user to confirm the action named by `verb`, and lists the nodes that it affects.
@@ -179,17 +186,16 @@ fn confirm_nodes(verb: &str, nodes: &[Node], yes: bool, console: &mut Console) -
     console.confirm(&plain(&format!("{verb} {}?", all.collect::<Vec<_>>().join(", "))), yes)
 }
 
-/// Sends one request per node and prints each outcome. A rejection does not stop the others.
+/// Sends `request` for each node and prints each outcome. A rejection does not stop the others.
 async fn call_for_each(
     action: NodeAction,
     nodes: &[Node],
-    reason: &str,
+    request: &NodeRequest,
     session: &Session,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
     let call = async |node: &Node| {
-        let (node, reason) = (node.id.clone(), reason.to_owned());
-        action.call(session, &NodeRequest { request_id: request_id(), node, reason, force: false }).await
+        action.call(session, &NodeRequest { request_id: request_id(), node: node.id.clone(), ..request.clone() }).await
     };
     let report = |node: &Node, after: Node, console: &mut Console| {
         changed(&after, action.done(), console)?;

@@ -10,7 +10,7 @@ use crate::client::{Session, request_id};
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 use crate::operation;
-use args::{MachineCommand, PowerCommand, ProvisionArgs, Targets};
+use args::{CutArgs, MachineCommand, PowerCommand, ProvisionArgs, Targets};
 
 pub(crate) async fn run(
     command: MachineCommand,
@@ -30,10 +30,10 @@ pub(crate) async fn run(
             request.network_boot = args.network_boot;
             (Action::On, unconfirmed(args.names, false, args.no_wait))
         }
-        MachineCommand::Power(PowerCommand::Off(targets)) => (Action::Off, targets),
+        MachineCommand::Power(PowerCommand::Off(cut)) => (Action::Off, cut.into_targets(&mut request)),
         MachineCommand::Power(PowerCommand::Cycle(args)) => {
             request.network_boot = args.network_boot;
-            (Action::Cycle, args.targets)
+            (Action::Cycle, args.cut.into_targets(&mut request))
         }
         MachineCommand::Provision(args) => {
             (request.trust_boot_network, request.batch_size) = (args.trust_boot_network, args.batch_size);
@@ -45,9 +45,10 @@ pub(crate) async fn run(
             (Action::Reinstall, args.targets)
         }
         MachineCommand::Fence(args) if args.powered_off => {
-            (Action::FencePoweredOff, Targets { yes: true, ..args.targets })
+            (Action::FencePoweredOff, Targets { yes: true, ..args.cut.into_targets(&mut request) })
         }
-        MachineCommand::Fence(args) => (Action::Fence, args.targets),
+        MachineCommand::Fence(args) => (Action::Fence, args.cut.into_targets(&mut request)),
+        MachineCommand::Release { names } => (Action::Release, unconfirmed(names, false, false)),
         MachineCommand::Unfence(args) => (Action::Unfence, unconfirmed(args.names, args.now, args.no_wait)),
     };
     if targets.names.is_empty() {
@@ -57,7 +58,18 @@ pub(crate) async fn run(
     let request = PowerRequest { action: action.into(), names: targets.names, now: targets.now, ..request };
     console.confirm(&plain(&question(&request)), targets.yes)?;
     let started = session.call(async |client| client.power().request_power(request.clone()).await).await?;
+    for name in request.names.iter().filter(|_| action == Action::Release) {
+        console.info(&plain(&format!("node/{name} no longer holds a place in its pool's budget")));
+    }
     operation::finish(&started.items, targets.no_wait, session, console).await.map(|()| Exit::Done)
+}
+
+impl CutArgs {
+    /// Adds the options of the power cut to `request`, and returns its machines.
+    fn into_targets(self, request: &mut PowerRequest) -> Targets {
+        request.allow_quorum_loss = self.allow_quorum_loss;
+        self.targets
+    }
 }
 
 fn question(request: &PowerRequest) -> String {

@@ -1,16 +1,12 @@
 //! `muster support FILE`: creates a support bundle with the state of this host and its fleet.
 //!
-//! `collect` gathers the contents, `secrets` redacts secrets, `anonymize` replaces private names
-//! with pseudonyms, and `archive` writes the file.
+//! `collect` gathers the contents, `secrets` redacts secrets, and `archive` writes the file.
 //!
 //! The bundle is deliberately never uploaded: the user should review it first.
 
-mod anonymize;
 mod archive;
 mod collect;
 mod secrets;
-
-use std::path::Path;
 
 use serde::Serialize;
 
@@ -21,10 +17,14 @@ use crate::doctor::{self, Diagnosis};
 use crate::environment::Environment;
 use crate::exit::{Exit, Failure};
 use crate::new_file;
-use anonymize::Anonymizer;
 
 /// The word for the support bundle file in the "already exists" error message.
 const WHAT: &str = "archive";
+
+/// What a bundle reveals about its owner. It ends the table of contents.
+const REVEALED: &str =
+    "The bundle is not anonymous. It contains names of clusters, machines, users and accounts, host names,
+addresses, serial numbers, labels, public SSH keys, sign-in subjects, and the reasons that users gave.";
 
 /// The data that is never included in a bundle, each with an explanation.
 const LEFT_OUT: [(&str, &str); 5] = [
@@ -99,7 +99,7 @@ impl Bundle {
                 text.push_str(&list(header, &mut items.iter().map(|item| (&*item.what, &*item.why))));
             }
         }
-        text
+        format!("{text}\n{REVEALED}\n")
     }
 }
 
@@ -111,13 +111,7 @@ pub(super) async fn run(
     environment: &Environment,
     console: &mut Console,
 ) -> Result<Exit, Failure> {
-    let mut names_file = args.file.clone().into_os_string();
-    names_file.push(".names");
-    let names_file = Path::new(&names_file);
     new_file::ensure_absent(&args.file, WHAT)?;
-    if args.anonymous {
-        new_file::ensure_absent(names_file, WHAT)?;
-    }
     let spinner = console.spinner("querying the servers");
     let measured = Box::pin(doctor::probe_all(inspection, globals, environment, console.now())).await;
     let diagnosis = Diagnosis::from_measurements(inspection, &measured);
@@ -125,35 +119,17 @@ pub(super) async fn run(
         excluded: LEFT_OUT.iter().map(|(what, why)| Missing { what: (*what).into(), why: (*why).into() }).collect(),
         ..Bundle::default()
     };
-    let mut names = Anonymizer::default();
     collect::diagnosis(&diagnosis, &mut bundle)?;
     collect::host(args, inspection, &measured.host, &mut bundle);
-    let not_received = Box::pin(collect::fleet(&measured, &mut bundle, &mut names)).await?.join(", ");
+    Box::pin(collect::fleet(&measured, &mut bundle)).await?;
     spinner.finish_and_clear();
 
     bundle.rewrite(secrets::redact);
-    if args.anonymous {
-        names.learn_host(inspection, environment);
-        bundle.rewrite(|text| names.anonymize(text));
-        archive::write_text(names_file, &names.legend())?;
-        if !not_received.is_empty() {
-            let why = format!("the fleet did not send its {not_received}: THEIR NAMES MAY STILL BE IN HERE");
-            bundle.add_missing("pseudonyms for all names", why);
-        }
-    }
     bundle.add("CONTENTS.txt", "this list", "");
     let contents = bundle.contents();
     bundle.files.last_mut().into_iter().for_each(|part| part.text.clone_from(&contents));
     let bytes = archive::write(&args.file, &bundle, console.now())?;
     show(args, &bundle, (&contents, bytes), console)?;
-    if args.anonymous && !not_received.is_empty() {
-        console.warn(&format!(
-            "WARNING: names may still be in {}: the fleet did not send its {not_received}, so they could not be \
-             replaced. Create another bundle when the fleet is reachable, or check for names before you send this \
-             one",
-            args.file.display()
-        ));
-    }
     Ok(Exit::Done)
 }
 
@@ -176,16 +152,6 @@ fn show(
         return console.document(&Document::new("Support", &ArchiveSummary { file, bytes, bundle }));
     }
     console.data(&format!("{contents}\n{file}: written, {} KiB", bytes.div_ceil(1024)))?;
-    if args.anonymous {
-        console.info(&format!(
-            "{file}.names maps pseudonyms to real names: keep it private and use it to interpret replies"
-        ));
-    } else {
-        console.info(
-            "The bundle contains machine names, addresses and serial numbers; --anonymous replaces them with \
-             pseudonyms",
-        );
-    }
     console.next(&format!("read it before you send it: tar -xzf {file}"));
     Ok(())
 }

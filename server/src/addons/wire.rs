@@ -2,7 +2,6 @@
 
 use std::io::Read as _;
 
-use anyhow::Context as _;
 use flate2::read::GzDecoder;
 use muster_cluster::{
     addon::{self, AddonSpec},
@@ -32,18 +31,20 @@ pub(crate) struct Submitted {
     pub(super) parsed: Parsed,
 }
 
+/// What to do with the content of the add-ons' files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Content {
+    Parse,
+    /// Leaves the add-ons without objects. A preview compares only their names and settings.
+    Skip,
+}
+
 /// Parses and validates add-ons. Call this before storing any other part of a cluster file, so that
-/// an invalid add-on changes nothing.
+/// an invalid add-on changes nothing. It can take seconds, so call it within `cpu_bound`.
 ///
 /// # Errors
 /// Returns [`OperationError::Invalid`], naming the add-on and the file.
-pub(crate) async fn parse(sources: Option<AddonSources>) -> Result<Option<Vec<Submitted>>, OperationError> {
-    let Some(sources) = sources else { return Ok(None) };
-    // Parsing megabytes of YAML would block the async runtime.
-    tokio::task::spawn_blocking(move || parse_all(sources)).await.context("reading add-ons")?.map(Some)
-}
-
-fn parse_all(sources: AddonSources) -> Result<Vec<Submitted>, OperationError> {
+pub(crate) fn parse(sources: AddonSources, content: Content) -> Result<Vec<Submitted>, OperationError> {
     let (mut specs, mut faults) = (Vec::new(), Faults::default());
     for source in sources.items.iter().take(addon::ADDONS_MAX + 1) {
         let mode = if source.mode.is_empty() { Ok(AddonMode::Managed) } else { claim::word(&source.mode).parse() };
@@ -58,7 +59,8 @@ fn parse_all(sources: AddonSources) -> Result<Vec<Submitted>, OperationError> {
     }
     let (mut parser, mut all) = (Parser::default(), Vec::new());
     for (source, spec) in sources.items.into_iter().zip(specs) {
-        let parsed = parser.parse(&spec.name, spec.namespace(), source.files.iter().map(decompress));
+        let files = source.files.iter().filter(|_| content == Content::Parse);
+        let parsed = parser.parse(&spec.name, spec.namespace(), files.map(decompress));
         let parsed = parsed.map_err(|problem| OperationError::invalid(FIELD, problem))?;
         let (namespace, is_chart) = (spec.namespace().to_owned(), !source.chart_sha256.is_empty());
         let settings = Settings { name: spec.name, namespace, mode: spec.mode, is_chart };

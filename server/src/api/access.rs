@@ -6,6 +6,7 @@
 use muster_state::record::UserRole::{self, Admin, Approver, Viewer};
 
 use self::Reach::{Fleet, Own, Trust};
+use super::limiter::Cost::{self, Apply, AuditedStream, Certificate, Change, Inspection, Read, Stream};
 
 /// One of the server's gRPC listeners. Each serves one kind of client on its own port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,53 +47,66 @@ const MACHINE_RPCS: &[(&str, Listener, &str)] = &[
     ("muster.internal.raft.v1.PeerService", Listener::Peers, "Invoke InvokeStream Tunnel"),
 ];
 
-/// The RPCs for users: a service, the minimum role, the reach, and the RPCs that have these.
-const USER_RPCS: &[(&str, UserRole, Reach, &str)] = &[
-    // ApplyCluster needs an administrator unless it is a dry run. The permissions of a cluster
-    // certificate are derived from the caller's role.
-    (CLUSTERS, Viewer, Own, "ListClusters ApplyCluster IssueClusterCertificate"),
-    (CLUSTERS, Admin, Own, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
-    (CLUSTERS, Admin, Own, "TakeEtcdSnapshot ExportEtcdSnapshot PinEtcdSnapshot RestoreCluster AcceptEtcdData"),
-    (CLUSTERS, Admin, Own, "PlanUpgrade UpgradeCluster PauseMaintenance ResumeMaintenance"),
-    (CLUSTERS, Admin, Own, "PlanCaRotation RotateClusterCa"),
-    (CLUSTERS, Admin, Fleet, "CreateCluster ImportCluster"),
-    (NODES, Viewer, Own, "ListNodes FollowLogs"),
-    (NODES, Approver, Own, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
-    (NODES, Admin, Own, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk ReadUnitLog"),
-    (NODES, Admin, Fleet, "UpgradeAgents"),
-    (POWER, Viewer, Own, "ListBmcs"),
-    (POWER, Admin, Own, "GetPowerState RequestPower"),
+/// The RPCs for users: a service, the minimum role, the reach, the cost, and the RPCs that have these.
+const USER_RPCS: &[(&str, UserRole, Reach, Cost, &str)] = &[
+    (CLUSTERS, Viewer, Own, Read, "ListClusters"),
+    // ApplyCluster needs an administrator unless it is a dry run.
+    (CLUSTERS, Viewer, Own, Apply, "ApplyCluster"),
+    // The permissions of a cluster certificate are derived from the caller's role.
+    (CLUSTERS, Viewer, Own, Certificate, "IssueClusterCertificate"),
+    (CLUSTERS, Admin, Own, Change, "SetClusterCredentials DeleteCluster RemoveEtcdMember RenewCertificates"),
+    (CLUSTERS, Admin, Own, Change, "PinEtcdSnapshot AcceptEtcdData"),
+    (CLUSTERS, Admin, Own, Change, "UpgradeCluster PauseMaintenance ResumeMaintenance RotateClusterCa"),
+    (CLUSTERS, Admin, Own, Inspection, "TakeEtcdSnapshot ExportEtcdSnapshot RestoreCluster"),
+    (CLUSTERS, Admin, Own, Inspection, "PlanUpgrade PlanCaRotation"),
+    (CLUSTERS, Admin, Fleet, Apply, "CreateCluster ImportCluster"),
+    (NODES, Viewer, Own, Read, "ListNodes"),
+    (NODES, Viewer, Own, Stream, "FollowLogs"),
+    (NODES, Approver, Own, Change, "ApproveNode ApproveNodes DenyNode RetryNode LockNode UnlockNode"),
+    (NODES, Admin, Own, Change, "RemoveNodes ForgetNode RemovePendingNodes AdoptNode MaintainNodes WipeDisk"),
+    (NODES, Admin, Own, AuditedStream, "ReadUnitLog"),
+    (NODES, Admin, Fleet, Change, "UpgradeAgents"),
+    (POWER, Viewer, Own, Read, "ListBmcs"),
+    // GetPowerState logs in to a BMC.
+    (POWER, Admin, Own, Change, "GetPowerState RequestPower"),
     // A BMC controls a machine, which may be another cluster's.
-    (POWER, Admin, Fleet, "BindBmc UnbindBmc"),
-    (TOKENS, Viewer, Own, "ListTokens"),
-    (TOKENS, Admin, Own, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
-    (TOKENS, Admin, Trust, "CreateServerToken"),
-    (JOBS, Viewer, Own, "ListJobs ListLocks"),
+    (POWER, Admin, Fleet, Change, "BindBmc UnbindBmc"),
+    (TOKENS, Viewer, Own, Read, "ListTokens"),
+    (TOKENS, Admin, Own, Change, "GenerateToken CreateToken RevokeToken RenewToken CreateJoinCommand"),
+    (TOKENS, Admin, Trust, Change, "CreateServerToken"),
+    (JOBS, Viewer, Own, Read, "ListJobs ListLocks"),
     // Some job kinds require a higher role.
-    (JOBS, Approver, Own, "SubmitJob CancelJob"),
-    (JOBS, Admin, Own, "ReleaseLock"),
-    (OPERATIONS, Viewer, Own, "ListOperations GetOperation WatchOperation"),
+    (JOBS, Approver, Own, Change, "SubmitJob CancelJob"),
+    (JOBS, Admin, Own, Change, "ReleaseLock"),
+    (OPERATIONS, Viewer, Own, Read, "ListOperations GetOperation"),
+    (OPERATIONS, Viewer, Own, Stream, "WatchOperation"),
     // Work on a running control plane requires an administrator.
-    (OPERATIONS, Approver, Own, "RetryOperation"),
-    (OPERATIONS, Admin, Own, "CancelOperation"),
-    (SERVERS, Viewer, Fleet, "ListServers"),
-    (SERVERS, Admin, Trust, "ApproveServer PromoteServer"),
-    (SERVERS, Admin, Fleet, "RemoveServer TransferLeader"),
-    (SERVERS, Admin, Fleet, "FinishServerUpgrade TakeRaftSnapshot"),
-    (USERS, Viewer, Own, "RenewUser CreateDashboardLink SignOut"),
-    (USERS, Viewer, Fleet, "ListUsers ListIssuers"),
-    (USERS, Admin, Fleet, "AddUser RevokeUser"),
-    (USERS, Admin, Trust, "ApplyIssuer DeleteIssuer"),
-    (FLEET, Viewer, Own, "GetStatus Watch ListEvents WatchEvents"),
-    (FLEET, Viewer, Fleet, "ExportAudit GetCaStatus GetSeal"),
-    (FLEET, Admin, Trust, "TakeBackup"),
-    (FLEET, Admin, Fleet, "RunScheduledBackup RotateCa FinishCaRotation RotateDataKey"),
+    (OPERATIONS, Approver, Own, Change, "RetryOperation"),
+    (OPERATIONS, Admin, Own, Change, "CancelOperation"),
+    (SERVERS, Viewer, Fleet, Read, "ListServers"),
+    (SERVERS, Admin, Trust, Change, "ApproveServer PromoteServer"),
+    (SERVERS, Admin, Fleet, Change, "RemoveServer TransferLeader"),
+    (SERVERS, Admin, Fleet, Change, "FinishServerUpgrade TakeRaftSnapshot"),
+    (USERS, Viewer, Own, Read, "CreateDashboardLink"),
+    (USERS, Viewer, Own, Certificate, "RenewUser"),
+    (USERS, Viewer, Own, Change, "SignOut"),
+    (USERS, Viewer, Fleet, Read, "ListUsers ListIssuers"),
+    (USERS, Admin, Fleet, Change, "AddUser RevokeUser"),
+    (USERS, Admin, Trust, Change, "ApplyIssuer DeleteIssuer"),
+    (FLEET, Viewer, Own, Read, "GetStatus ListEvents"),
+    (FLEET, Viewer, Own, Stream, "Watch WatchEvents"),
+    (FLEET, Viewer, Fleet, Read, "GetCaStatus GetSeal"),
+    (FLEET, Viewer, Fleet, Stream, "ExportAudit"),
+    (FLEET, Admin, Trust, Inspection, "TakeBackup"),
+    (FLEET, Admin, Fleet, Inspection, "RunScheduledBackup"),
+    (FLEET, Admin, Fleet, Change, "RotateCa FinishCaRotation RotateDataKey"),
     // All clusters share the artifacts, and machines run their files as root.
-    (ARTIFACTS, Viewer, Own, "ListArtifacts"),
-    (ARTIFACTS, Admin, Fleet, "UploadArtifactFile AddArtifact DeleteArtifact"),
-    ("grpc.health.v1.Health", Viewer, Own, "Check Watch"),
-    ("grpc.reflection.v1.ServerReflection", Viewer, Own, "ServerReflectionInfo"),
-    ("grpc.reflection.v1alpha.ServerReflection", Viewer, Own, "ServerReflectionInfo"),
+    (ARTIFACTS, Viewer, Own, Read, "ListArtifacts"),
+    (ARTIFACTS, Admin, Fleet, Change, "UploadArtifactFile AddArtifact DeleteArtifact"),
+    ("grpc.health.v1.Health", Viewer, Own, Read, "Check"),
+    ("grpc.health.v1.Health", Viewer, Own, Stream, "Watch"),
+    ("grpc.reflection.v1.ServerReflection", Viewer, Own, Stream, "ServerReflectionInfo"),
+    ("grpc.reflection.v1alpha.ServerReflection", Viewer, Own, Stream, "ServerReflectionInfo"),
 ];
 const CLUSTERS: &str = "muster.admin.v1.ClusterService";
 const NODES: &str = "muster.admin.v1.NodeService";
@@ -120,15 +134,20 @@ pub struct Rule {
     pub role: UserRole,
     /// What a calling user can act on.
     pub reach: Reach,
+    /// What a user's call counts as. `None` for the RPCs of machines, whose listeners limit them.
+    pub cost: Option<Cost>,
 }
 
 /// Returns each rule with the full name of its service.
 fn rules() -> impl Iterator<Item = (&'static str, Rule)> {
-    let machines = MACHINE_RPCS.iter().map(|&(service, listener, rpcs)| (service, listener, Admin, Fleet, rpcs));
-    let users = USER_RPCS.iter().map(|&(service, role, reach, rpcs)| (service, Listener::Users, role, reach, rpcs));
-    machines.chain(users).flat_map(|(service, listener, role, reach, rpcs)| {
-        rpcs.split(' ').map(move |name| (service, Rule { name, listener, role, reach }))
-    })
+    let machines = MACHINE_RPCS.iter().flat_map(|&(service, listener, rpcs)| {
+        rpcs.split(' ').map(move |name| (service, Rule { name, listener, role: Admin, reach: Fleet, cost: None }))
+    });
+    let users = USER_RPCS.iter().flat_map(|&(service, role, reach, cost, rpcs)| {
+        let (listener, cost) = (Listener::Users, Some(cost));
+        rpcs.split(' ').map(move |name| (service, Rule { name, listener, role, reach, cost }))
+    });
+    machines.chain(users)
 }
 
 /// Returns the rule of the RPC at `path`, which is `/SERVICE/RPC`, or `None` if there is no such RPC.
@@ -162,6 +181,30 @@ mod tests {
         let rows: Vec<String> = own.map(|(service, rule)| format!("/{service}/{}", rule.name)).collect();
         assert_eq!(rows.len(), rpcs.len(), "duplicate or missing row");
         assert_eq!(rpcs, rows.into_iter().collect());
+    }
+
+    #[test]
+    fn cost_of_every_admin_rpc_fits_its_request_and_response() {
+        let files = FileDescriptorSet::decode(muster_proto::FILE_DESCRIPTOR_SET).expect("our own descriptors");
+        let admin = || files.file.iter().filter(|file| file.package() == "muster.admin.v1");
+        let has_request_id = |name: &str| {
+            let mut messages = admin().flat_map(|file| &file.message_type);
+            let request = messages.find(|it| name.rsplit('.').next() == Some(it.name())).expect(name);
+            request.field.iter().any(|field| field.name() == "request_id")
+        };
+        for service in admin().flat_map(|file| &file.service) {
+            for method in &service.method {
+                let name = method.name();
+                let cost = rule(&format!("/muster.admin.v1.{}/{name}", service.name())).and_then(|it| it.cost);
+                let cost = cost.expect(name);
+                assert!(!method.client_streaming(), "{name}: the limiter reads one request message");
+                assert_eq!(method.server_streaming(), matches!(cost, Stream | AuditedStream | Inspection), "{name}");
+                let only_reads = !has_request_id(method.input_type())
+                    && (["List", "Get", "Watch"].iter().any(|verb| name.starts_with(verb))
+                        || ["FollowLogs", "ExportAudit", "CreateDashboardLink"].contains(&name));
+                assert!(only_reads || !matches!(cost, Read | Stream), "{name} may write, so it needs a budget");
+            }
+        }
     }
 
     fn role(call: &str) -> UserRole {

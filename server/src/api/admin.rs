@@ -13,7 +13,7 @@ use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{Server as ServerView, Status as Overview, *};
 use tonic::{Request, Response, Status};
 
-use crate::context::Server;
+use crate::context::{Server, cpu_bound};
 use crate::nodes::api::NodeOperation;
 use crate::{
     artifacts, audit, certificate_renewal,
@@ -55,7 +55,7 @@ muster_proto::impl_service!(
         type ExportEtcdSnapshotStream = ResponseStream<EtcdSnapshotPart>;
 
         async fn create_cluster(&self, request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
-            clusters::api::create(&self.server, request).await
+            cpu_bound(Box::pin(clusters::api::create(&self.server, request))).await
         }
 
         async fn import_cluster(&self, request: Request<ImportClusterRequest>) -> RpcResult<Cluster> {
@@ -67,7 +67,7 @@ muster_proto::impl_service!(
         }
 
         async fn apply_cluster(&self, request: Request<ApplyClusterRequest>) -> RpcResult<ApplyClusterResponse> {
-            clusters::api::apply(&self.server, confine(&self.server, request)?).await
+            cpu_bound(Box::pin(clusters::api::apply(&self.server, confine(&self.server, request)?))).await
         }
 
         async fn list_clusters(&self, request: Request<ListClustersRequest>) -> RpcResult<ClusterList> {

@@ -11,7 +11,10 @@ use tonic::{
     transport::{Channel, Endpoint, Server},
 };
 
-use super::{listener::Accepted, middleware::Guarded};
+use super::{
+    listener::{Accepted, CallPolicy},
+    middleware::Guarded,
+};
 use crate::telemetry::grpc::GrpcMetrics;
 
 /// The buffer size of an in-process connection to the admin service, in bytes per direction.
@@ -42,10 +45,21 @@ impl InProcessClient {
     /// user is revoked.
     #[must_use]
     pub fn channel(&self, user: &Peer) -> Channel {
+        self.connect(user, CallPolicy::Limited)
+    }
+
+    /// Returns a channel like [`Self::channel`] for data that several users share. Its calls do not
+    /// count against the limits of `user`, who could otherwise stop the others' updates.
+    #[must_use]
+    pub fn shared_channel(&self, user: &Peer) -> Channel {
+        self.connect(user, CallPolicy::Exempt)
+    }
+
+    fn connect(&self, user: &Peer, policy: CallPolicy) -> Channel {
         let (this, user) = (self.clone(), user.clone());
         let connector = Connector::new(move |_| {
             let (client_io, server_io) = duplex(BUFFER_SIZE);
-            let accepted = Accepted::in_process(server_io, user.clone());
+            let accepted = Accepted::in_process(server_io, user.clone()).with_call_policy(policy.clone());
             let served = Server::builder()
                 .layer(GrpcMetrics::from_descriptors())
                 .serve_with_incoming(this.service.clone(), tokio_stream::once(Ok::<_, io::Error>(accepted)));

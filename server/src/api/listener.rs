@@ -23,7 +23,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_trust::{Peer, Role};
+use muster_trust::Peer;
 use parking_lot::Mutex;
 use rustls::{AlertDescription, ServerConfig, server::Acceptor as FirstMessage};
 use tokio::{
@@ -83,9 +83,6 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 const CLOSE_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Time allowed for a finished response to reach the socket.
 const FLUSH_DELAY: Duration = Duration::from_millis(20);
-/// The maximum number of connections per node. A node needs only 2; the rest allow for dead
-/// connections, which take up to 30 s to close.
-pub(crate) const PER_NODE_MAX: usize = 32;
 /// The capacity of the queue of accepted connections that are waiting to be served.
 const ACCEPTED_QUEUE: usize = 64;
 
@@ -115,6 +112,18 @@ pub struct Connection {
     is_watched: Arc<AtomicBool>,
     /// The time of the last activity from the client.
     pub(crate) last_activity: LastActivity,
+    pub(crate) call_policy: CallPolicy,
+}
+
+/// How the limiter treats the calls of a user's connection.
+#[derive(Clone, Debug)]
+pub(crate) enum CallPolicy {
+    /// They count against the user's limits.
+    Limited,
+    /// They are not counted, because the server makes them for several users.
+    Exempt,
+    /// They fail with this status, because the user has too many connections.
+    Refused(tonic::Status),
 }
 
 impl Connection {
@@ -128,6 +137,7 @@ impl Connection {
             close_signal,
             is_watched: Arc::default(),
             last_activity,
+            call_policy: CallPolicy::Limited,
         }
     }
 
@@ -177,7 +187,6 @@ pub fn accept(
         tls,
         handshakes: Semaphore::new(HANDSHAKES_MAX),
         connection_slots: ConnectionSlots::new(limits.connections, limits.per_network),
-        node_slots: ConnectionSlots::new(limits.connections, PER_NODE_MAX),
         idle: limits.idle,
         validity_warning: LogThrottle::default(),
     };
@@ -235,7 +244,6 @@ struct Acceptor {
     tls: Arc<ServerConfig>,
     handshakes: Semaphore,
     connection_slots: ConnectionSlots,
-    node_slots: ConnectionSlots<(), String>,
     idle: Option<Duration>,
     validity_warning: LogThrottle,
 }
@@ -278,13 +286,9 @@ impl Acceptor {
             tracing::debug!(%remote, "refused a connection: connection limit reached");
             return None;
         };
-        let node_slot = match peer.as_ref().filter(|peer| peer.spiffe.role() == Role::Node) {
-            Some(node) => Some(self.node_slots.take_for(node.spiffe.id().to_owned())?),
-            None => None,
-        };
         let connection = Connection::new(remote, peer);
         let idle_timeout = self.idle.map(|within| IdleTimeout::new(connection.calls.clone(), within));
-        Some(Accepted::new(stream, connection).limited(idle_timeout, connection_slot, node_slot))
+        Some(Accepted::new(stream, connection).limited(idle_timeout, connection_slot))
     }
 
     async fn finish_handshake<T>(

@@ -1,4 +1,4 @@
-//! Middleware that authorizes gRPC calls and adds the `muster-*` response headers, such as the list
+//! Middleware that authorizes and limits gRPC calls, and adds the `muster-*` response headers, such as the list
 //! of server URLs.
 
 use std::{
@@ -12,14 +12,16 @@ use futures_util::future::BoxFuture;
 use http::{HeaderMap, HeaderValue};
 use http_body_util::BodyExt as _;
 use muster_state::Digest;
-use tokio::time::timeout;
+use muster_trust::Peer;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
-use tonic::{Status, body::Body};
+use tonic::{Status, body::Body, transport::server::Connected as _};
 use tower::Service;
 
 use super::{
-    access::{Listener, Reach, rule},
-    listener::{Call, Connection},
+    access::{Listener, Reach, Rule, rule},
+    limiter::{Admission, Limiter},
+    listener::{Accepted, Call, CallPolicy, Connection},
     refused_calls::{CallAttempt, RefusedCalls},
     status::no_leader_yet,
 };
@@ -44,6 +46,8 @@ const LIST_SERVERS_PATH: &str = "/muster.admin.v1.ServerService/ListServers";
 /// How long a call waits for the server to become ready. Longer than a normal start in a running
 /// fleet, and shorter than the client's timeout.
 const READY_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a refused user's connection stays open, so that its first call can return the reason.
+const REFUSED_LIFETIME: Duration = Duration::from_secs(2);
 
 type Request = http::Request<Body>;
 type Response = http::Response<Body>;
@@ -74,9 +78,16 @@ pub struct Guarded<S> {
 struct Checks {
     listener: Listener,
     refusals: RefusedCalls,
-    /// The server state, and a `CancellationToken` whose cancellation signals that the server is
-    /// ready. Set only for the admin listener.
-    users: Option<(Arc<Server>, CancellationToken)>,
+    /// Set only for the admin listener.
+    users: Option<Users>,
+}
+
+/// What the checks of users need.
+struct Users {
+    server: Arc<Server>,
+    limiter: Arc<Limiter>,
+    /// Cancelled once the server is ready.
+    serves: CancellationToken,
 }
 
 /// Wraps `service` in the access checks of `listener`.
@@ -84,11 +95,16 @@ pub fn guard<S: Grpc>(service: S, listener: Listener) -> Guarded<S> {
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users: None }) }
 }
 
-/// Wraps the admin service in access and role checks, and adds the `muster-*` headers to its
+/// Wraps the admin service in access and role checks and the limiter, and adds the `muster-*` headers to its
 /// responses. Cancel `serves` once the server is ready. Until then, all calls except `ListServers`
 /// wait.
-pub fn guard_users<S: Grpc>(service: S, server: Server, serves: CancellationToken) -> Guarded<S> {
-    let (listener, users) = (Listener::Users, Some((Arc::new(server), serves)));
+pub fn guard_users<S: Grpc>(
+    service: S,
+    server: Server,
+    limiter: Arc<Limiter>,
+    serves: CancellationToken,
+) -> Guarded<S> {
+    let (listener, users) = (Listener::Users, Some(Users { server: Arc::new(server), limiter, serves }));
     Guarded { service, checks: Arc::new(Checks { listener, refusals: RefusedCalls::default(), users }) }
 }
 
@@ -105,35 +121,104 @@ impl<S: Grpc> Service<Request> for Guarded<S> {
         let Self { mut service, checks } = self.clone();
         Box::pin(async move {
             let (call, attempt) = (begin_call(&request), CallAttempt::of(&request));
-            let mut refused = check_access(checks.listener, &request);
-            if let Some((server, serves)) = checks.users.as_ref().filter(|_| refused.is_none()) {
-                refused = wait_to_serve(serves, request.uri().path()).await;
-                refused = refused.or_else(|| check_user(server, &request));
-            }
-            let mut answer = match refused {
-                None => service.call(request).await?,
-                Some(refused) => refused.into_http(),
+            let answer = match &checks.users {
+                Some(users) => Box::pin(users.call(service, request)).await,
+                None => match check_access(checks.listener, &request) {
+                    Ok(_) => Ok(service.call(request).await?),
+                    Err(refused) => Err(refused),
+                },
             };
+            let mut answer = answer.unwrap_or_else(Status::into_http);
             checks.refusals.note(&attempt, answer.headers());
-            if let Some((server, _)) = &checks.users {
-                add_fleet_headers(server, answer.headers_mut());
+            if let Some(users) = &checks.users {
+                add_fleet_headers(&users.server, answer.headers_mut());
             }
             Ok(hold_connection(answer, call))
         })
     }
 }
 
+impl Users {
+    /// Authorizes a user's call, and runs it within the user's limits.
+    async fn call<S: Grpc>(&self, mut service: S, request: Request) -> Result<Response, Status> {
+        let uri = request.uri().clone();
+        wait_to_serve(&self.serves, uri.path()).await.map_or(Ok(()), Err)?;
+        let connection = request.extensions().get::<Connection>().cloned();
+        let limited = match connection {
+            Some(Connection { call_policy: CallPolicy::Refused(refusal), .. }) => return Err(refusal),
+            // Denied calls count too, because they also take time.
+            Some(Connection { call_policy: CallPolicy::Limited, peer: Some(user), .. }) => {
+                self.limiter.begin_call(&user).await?
+            }
+            _ => None,
+        };
+        let rule = check_access(Listener::Users, &request)?;
+        check_user(&self.server, rule, &request).map_or(Ok(()), Err)?;
+        let Some((call, cost)) = limited.zip(rule.cost) else {
+            let Ok(answer) = service.call(request).await;
+            return Ok(answer);
+        };
+        let handle = |request: Request| async move {
+            // The user may have been revoked while the call waited.
+            check_user(&self.server, rule, &request).map_or(Ok(()), Err)?;
+            let Ok(answer) = service.call(request).await;
+            Ok(answer)
+        };
+        call.run(cost, request, handle).await
+    }
+}
+
+impl<S> Guarded<S> {
+    /// Counts a new connection against the limit of its user or node, and returns it unless it must be
+    /// closed now. A user's connection is closed when the user's access ends.
+    pub(crate) fn admit(&self, limiter: &Limiter, accepted: Accepted) -> Option<Accepted> {
+        let connection = accepted.connect_info();
+        let Some(peer) = connection.peer.clone() else { return Some(accepted) };
+        let admission = limiter.connect(&peer);
+        let Some(Users { server, serves, .. }) = &self.checks.users else {
+            return if let Admission::Admitted(slot) = admission { Some(accepted.counted(slot)) } else { None };
+        };
+        let (access_ends, serves) = (until_access_ends(server.clone(), peer), serves.clone());
+        match admission {
+            Admission::Admitted(slot) => {
+                connection.close_when(|| access_ends);
+                Some(accepted.counted(slot))
+            }
+            Admission::Unknown(slot) => {
+                connection.close_when(|| async move {
+                    // A server that is starting or lags may not know the user yet.
+                    let _ = timeout(READY_TIMEOUT, serves.cancelled()).await;
+                    sleep(REFUSED_LIFETIME).await;
+                    access_ends.await;
+                });
+                Some(accepted.counted(slot))
+            }
+            Admission::OverLimit(slot, refusal) => {
+                connection.close_when(|| sleep(REFUSED_LIFETIME));
+                Some(accepted.counted(slot).with_call_policy(CallPolicy::Refused(refusal)))
+            }
+            Admission::Dropped => None,
+        }
+    }
+}
+
+/// Waits until `user` is revoked or its certificate expires. A stream must outlive neither.
+async fn until_access_ends(server: Arc<Server>, user: Arc<Peer>) {
+    let left = Duration::from_millis(user.not_after_ms.saturating_sub(server.store.clock_ms()));
+    let key = Digest(*user.spki_fingerprint.as_bytes());
+    let _ = timeout(left, until_revoked(&server, user.spiffe.id(), &key)).await;
+}
+
 /// Authorizes a user's call, and returns the error status if it is denied.
 ///
 /// The role is read from the state on every call, because a certificate does not show whether it
 /// was revoked.
-fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
+fn check_user(server: &Arc<Server>, needed: Rule, request: &Request) -> Option<Status> {
     // Check the certificate, not the Raft membership: a voter that starts without a quorum must
     // still serve `muster server list --stale`.
     if !server.identity.peer().votes {
         return Some(NotAVoter.into());
     }
-    let Some(needed) = rule(request.uri().path()) else { return Some(unknown_rpc()) };
     let connection = request.extensions().get::<Connection>();
     let Some((connection, peer)) = connection.and_then(|connection| Some((connection, connection.peer.as_ref()?)))
     else {
@@ -151,14 +236,7 @@ fn check_user(server: &Arc<Server>, request: &Request) -> Option<Status> {
             ))
         }
         Some((role, _)) if role >= needed.role => {
-            connection.close_when(|| {
-                let left_ms = peer.not_after_ms.saturating_sub(server.store.clock_ms());
-                let (server, name) = (server.clone(), name.to_owned());
-                async move {
-                    // A stream must not outlive the certificate that opened it.
-                    let _ = timeout(Duration::from_millis(left_ms), until_revoked(&server, &name, &key)).await;
-                }
-            });
+            connection.close_when(|| until_access_ends(server.clone(), peer.clone()));
             None
         }
         Some(_) => {
@@ -195,11 +273,11 @@ pub async fn until_revoked(server: &Server, name: &str, key: &Digest) {
     }
 }
 
-/// Returns an error status if `listener` does not serve the requested RPC.
-fn check_access(listener: Listener, request: &Request) -> Option<Status> {
+/// Returns the rule of the requested RPC, or an error status if `listener` does not serve it.
+fn check_access(listener: Listener, request: &Request) -> Result<Rule, Status> {
     let why = "not served on this port: the admin API is on port 9445 by default";
-    let Some(rule) = rule(request.uri().path()) else { return Some(unknown_rpc()) };
-    (rule.listener != listener).then(|| Status::permission_denied(why))
+    let rule = rule(request.uri().path()).ok_or_else(unknown_rpc)?;
+    if rule.listener == listener { Ok(rule) } else { Err(Status::permission_denied(why)) }
 }
 
 fn unknown_rpc() -> Status {

@@ -107,6 +107,7 @@ pub fn refusal_status(refusal: &Refusal) -> Status {
         | Refusal::TokenRevoked(_)
         | Refusal::TokenMismatch { .. }
         | Refusal::KeyInUse { .. }
+        | Refusal::KeyCopied { .. }
         | Refusal::Denied(_)
         | Refusal::ServerTokenUnknown
         | Refusal::ServerTokenSpent(_)

@@ -23,6 +23,7 @@ use crate::{
         admin::Admin,
         fleet_clock::FleetClock,
         in_process_client::InProcessClient,
+        limiter::{ADMIN_PORT_CONNECTIONS, Limiter, NODE_POOL, REQUEST_BYTES_MAX},
         listener::{Accepted, Limits, accept},
         middleware::{self, Grpc, Guarded},
         standard_services,
@@ -43,9 +44,12 @@ use crate::{
 const ENROLMENT: Limits = Limits { connections: 16_000, per_network: 2_048, idle: Some(IDLE_MAX) };
 /// Connection limits for the listener that agents use. The per-address limit allows 4,000 nodes
 /// behind one IP address, with 2 connections each.
-const NODES: Limits = Limits { connections: 24_000, per_network: 8_000, idle: Some(IDLE_MAX) };
-/// Connection limits for the admin API, whose clients are users and CI pipelines.
-const USERS: Limits = Limits { connections: 512, per_network: 256, idle: Some(IDLE_MAX) };
+const NODES: Limits = Limits { connections: NODE_POOL.all, per_network: 8_000, idle: Some(IDLE_MAX) };
+/// Connection limits for the admin API. They exceed the limiter's pools, so that only the limiter refuses
+/// connections: it knows their users, who may share an address.
+const USERS: Limits = Limits { connections: USERS_CONNECTIONS, per_network: USERS_CONNECTIONS, idle: Some(IDLE_MAX) };
+/// The connections in the limiter's pools, and those that it has yet to see.
+const USERS_CONNECTIONS: usize = ADMIN_PORT_CONNECTIONS + 1_024;
 /// Connection limits for the listener that serves kubeadm discovery files. Many machines may share
 /// one IP address.
 const DISCOVERY: Limits = Limits { connections: 4_096, per_network: 512, idle: None };
@@ -59,9 +63,6 @@ const IDLE_MAX: Duration = Duration::from_secs(15);
 const ENROLMENT_MESSAGE_MAX: usize = 32 * 1024;
 /// The maximum size of a message from an agent, in bytes. It is far larger than any normal message.
 const FROM_AGENTS_MAX: usize = 256 * 1024;
-/// The maximum size of a message from a user. It fits an imported PKI, and a cluster file that
-/// lists thousands of nodes.
-const FROM_USERS_MAX: usize = 4 * 1024 * 1024;
 /// The maximum size of a message to an agent. It fits the agent's list of jobs with their payloads.
 /// tonic has no default limit.
 const TO_AGENTS_MAX: usize = 16 * 1024 * 1024;
@@ -113,6 +114,7 @@ pub(super) struct Web {
 pub(super) struct Listen<'a> {
     pub(super) server: &'a Server,
     pub(super) identity: Arc<IdentityCell>,
+    pub(super) limiter: Arc<Limiter>,
     pub(super) shutdown: &'a CancellationToken,
 }
 
@@ -131,11 +133,11 @@ impl Listen<'_> {
     }
 
     fn admin_routes(&self) -> Routes {
-        services::routes(Admin { server: self.server.clone() }, FROM_USERS_MAX, TO_USERS_MAX)
+        services::routes(Admin { server: self.server.clone() }, REQUEST_BYTES_MAX, TO_USERS_MAX)
     }
 
     fn for_users(&self, routes: Routes, serves: &CancellationToken) -> Guarded<Routes> {
-        middleware::guard_users(routes.prepare(), self.server.clone(), serves.clone())
+        middleware::guard_users(routes.prepare(), self.server.clone(), self.limiter.clone(), serves.clone())
     }
 
     /// Starts the dashboard listener. As with [`Listen::to_users`], calls wait until the server is
@@ -221,7 +223,9 @@ impl Listen<'_> {
         // Re-register the socket with the work runtime. It was created on the main runtime, and
         // would wake that one.
         let socket = TcpListener::from_std(socket.into_std()?)?;
-        let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone());
+        let (guarded, limiter) = (service.clone(), self.limiter.clone());
+        let incoming = accept(socket, Arc::new(tls), limits, self.shutdown.clone())
+            .filter_map(move |accepted| accepted.map(|it| guarded.admit(&limiter, it)).transpose());
         let (stop, is_machines) = (self.shutdown.clone(), listener != Listener::Users);
         let calls = match listener {
             Listener::Enrolment => ENROLMENT_CALLS,

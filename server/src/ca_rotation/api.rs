@@ -40,6 +40,8 @@ pub(crate) struct Intent {
     from: RotationPass,
     /// The last pass to apply.
     pub(crate) until: RotationPass,
+    /// Whether the rotation restarts the Pods that predate the new CA.
+    restarts_pods: bool,
 }
 
 impl Intent {
@@ -91,7 +93,8 @@ impl Intent {
             "" => cluster.spec.key_algorithm.unwrap_or_default(),
             word => word.parse().map_err(|error| OperationError::invalid("key_algorithm", error))?,
         };
-        Ok(Self { action, keys: if named.is_empty() { default } else { named }, algorithm, from, until })
+        let keys = if named.is_empty() { default } else { named };
+        Ok(Self { action, keys, algorithm, from, until, restarts_pods: body.restart_pods })
     }
 
     /// Returns the keys if a new rotation begins.
@@ -143,7 +146,7 @@ pub(crate) async fn rotate(server: &Server, request: Request<RotateClusterCaRequ
         Some(action) => action,
         None => intent.begin(server, &cluster).await.map_err(OperationError::from)?,
     };
-    let options = RotationOptions { until: intent.until, restarts_pods: body.restart_pods, stranded };
+    let options = RotationOptions { until: intent.until, restarts_pods: intent.restarts_pods, stranded };
     let command =
         RotateClusterCa { cluster: cluster.id, revision: body.revision, action, options, ignores_window: body.now };
     server.store.propose_for(request.clone(), command).await?;

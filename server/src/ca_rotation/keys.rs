@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Generates and seals a new version of each of `keys`.
-pub(super) async fn generate(
+pub(crate) async fn generate(
     server: &Server,
     cluster: &Cluster,
     keys: &BTreeSet<SigningKey>,

@@ -1,6 +1,7 @@
 //! The leader's part of each pass: it updates the cluster's objects, restarts Pods, and verifies the keys.
 //! It repeats the first two after a restore, which brings back objects with retired CAs.
 
+mod deployments;
 mod objects;
 mod pods;
 mod proof;
@@ -13,10 +14,11 @@ use muster_state::{
     ClusterId, NodeName, State,
     ca_rotation::record::{RotationOptions, RotationPass},
     disruption::{Disruption, rules},
-    record::{Cluster, JobKind, RestoreStage},
+    record::{Cluster, JobKind, JobState, RestoreStage},
 };
 use tokio::time::sleep;
 
+use self::pods::{Outages, Outdated};
 use crate::{
     context::Server,
     kubernetes::{
@@ -53,6 +55,7 @@ pub(super) struct Remaining {
     pub(super) token_secrets: Vec<String>,
     pub(super) restartable_pods: Vec<String>,
     pub(super) other_pods: Vec<String>,
+    pub(super) outages: Outages,
 }
 
 /// Joins the first names with commas, and counts the rest.
@@ -131,6 +134,19 @@ pub(super) async fn check_start(server: &Server, cluster: &Cluster, keys: &BTree
     Box::pin(proof::verify(server, cluster, keys)).await
 }
 
+/// Finds the Pods that were created by `created_by_ms`, and their Deployments.
+async fn outdated_pods(client: &Client, cluster: &Cluster, created_by_ms: u64) -> Result<Outdated, LinkError> {
+    let pods = Box::pin(Outdated::find(client, cluster, created_by_ms, 0)).await?;
+    Box::pin(pods.with_deployments(client, cluster)).await
+}
+
+/// Lists the workloads that will be down when a rotation that begins now restarts their Pods.
+pub(super) async fn outages(server: &Server, cluster: &Cluster) -> Result<Outages, String> {
+    let client = access::connect(server, cluster, ADMINISTRATOR).await.map_err(into_message)?;
+    let pods = outdated_pods(&client, cluster, u64::MAX).await.map_err(into_message)?;
+    Box::pin(pods.outages(&client)).await.map_err(into_message)
+}
+
 /// Lists what the final pass `until` cannot renew.
 pub(super) async fn remaining(
     server: &Server,
@@ -153,7 +169,8 @@ pub(super) async fn remaining(
             (_, Some(rotation)) if rotation.is_undone => return Ok(found),
             _ => pods::ca_published_ms(&client, cluster).await.map_err(into_message)?,
         };
-        let pods = Box::pin(pods::Outdated::find(&client, cluster, created_by_ms, 0)).await.map_err(into_message)?;
+        let pods = outdated_pods(&client, cluster, created_by_ms).await.map_err(into_message)?;
+        found.outages = Box::pin(pods.outages(&client)).await.map_err(into_message)?;
         (found.restartable_pods, found.other_pods) = pods.names();
     }
     Ok(found)
@@ -173,7 +190,8 @@ pub(crate) async fn publish(client: &Client, server: &Server, cluster: &Cluster)
     if cluster.is_rotating(SigningKey::Cluster) {
         let published_ms = pods::ca_published_ms(client, cluster).await?;
         if options.restarts_pods && !rotation.is_undone && (distrusts_next || rotation.pass == RotationPass::Replace) {
-            Box::pin(pods::restart(client, cluster, published_ms, 0)).await?;
+            let pods = outdated_pods(client, cluster, published_ms).await?;
+            Box::pin(pods.restart(client)).await?;
         }
     }
     if distrusts_next && rotation.keys.keys().copied().any(affects_kubelets) {
@@ -186,12 +204,21 @@ pub(crate) async fn publish(client: &Client, server: &Server, cluster: &Cluster)
         .map_err(Interruption::Waiting)
 }
 
+/// Returns when a kubelet last got its keys, or 0, if the cluster's keys come from its last restore. The Pods of
+/// a worker can be restarted only after that.
+fn last_kubelet_update_ms(state: &State, id: &ClusterId) -> Option<u64> {
+    state.clusters.get(id).filter(|cluster| cluster.has_keys_from_restore())?;
+    let updates = state.nodes_of(id).flat_map(|node| &node.jobs).filter(|job| job.kind == JobKind::UpdateKubeletPki);
+    Some(updates.filter(|job| job.state == JobState::Done).map(|job| job.finished_ms).max().unwrap_or(0))
+}
+
 /// Returns when the cluster's last restore began, if its data is running and may hold a retired CA.
 fn restore_began_ms(state: &State, cluster: &Cluster, now_ms: u64) -> Option<u64> {
     let restore =
-        cluster.restore.as_ref().filter(|it| (1..it.target.id).contains(&cluster.pki.revisions.control_plane))?;
+        cluster.restore.as_ref().filter(|it| (1..=it.target.id).contains(&cluster.pki.revisions.control_plane))?;
+    let ended_ms = restore.stage_ms.max(last_kubelet_update_ms(state, &cluster.id).unwrap_or(0));
     let is_recent = matches!(restore.stage, RestoreStage::Start | RestoreStage::Rejoin)
-        || (restore.stage == RestoreStage::Done && now_ms < restore.stage_ms + AFTER_RESTORE_MS);
+        || (restore.stage == RestoreStage::Done && now_ms < ended_ms + AFTER_RESTORE_MS);
     (is_recent && !is_simulated(state, cluster)).then(|| state.wall_ms(restore.target.id))
 }
 
@@ -212,23 +239,34 @@ pub(crate) async fn on_connect(server: &Server, cluster: &Cluster) -> Result<(),
     }
 }
 
-/// Restarts the Pods that started after a restore, while `kube-root-ca.crt` still had the snapshot's CA.
+/// Restarts the Pods that started after a restore, while `kube-root-ca.crt` still had the snapshot's CA. If
+/// the restore has replaced the keys, also restarts the Pods that were running before it.
 pub(crate) async fn restart_restored_pods(server: &Server, id: &ClusterId) -> Result<Infallible, LinkError> {
     loop {
-        let now_ms = server.store.now_ms();
+        let (now_ms, updated_ms) =
+            (server.store.now_ms(), server.store.read(|state| last_kubelet_update_ms(state, id)));
         let due = server.store.read(|state| {
             let cluster = state.clusters.get(id).filter(|it| it.pki.rotated.contains(&SigningKey::Cluster))?;
             Some((restore_began_ms(state, cluster, now_ms)?, Box::new(cluster.clone())))
         });
-        // The link reconnects after each restore.
-        let Some((began_ms, cluster)) = due else { return std::future::pending().await };
+        let Some((began_ms, cluster)) = due else {
+            let is_updated = |state: &State| (last_kubelet_update_ms(state, id) > updated_ms).then_some(());
+            if updated_ms.is_some() && server.store.until_in_cluster(id, is_updated).await.is_ok() {
+                continue;
+            }
+            // The link reconnects after each restore.
+            return std::future::pending().await;
+        };
+        let started_from_ms = if cluster.has_keys_from_restore() { 0 } else { began_ms };
         let step = async {
             let client = access::connect(server, &cluster, ADMINISTRATOR).await?;
             let published_ms = pods::ca_published_ms(&client, &cluster).await?;
             if published_ms < began_ms {
                 Ok(())
             } else {
-                pods::restart(&client, &cluster, published_ms, began_ms).await
+                // Evict Deployments too: this loop could end before a stalled rollout times out.
+                let pods = Box::pin(Outdated::find(&client, &cluster, published_ms, started_from_ms)).await?;
+                pods.restart(&client).await
             }
         };
         match Box::pin(step).await.map_err(into_message) {

@@ -28,25 +28,26 @@ use crate::api::{
 };
 use crate::enrolment::wire::token;
 use crate::{
-    addons,
-    context::{OperationError, Server, cpu_bound},
+    addons::{self, wire::Content},
+    context::{OperationError, Server},
     jobs::wire::lock,
     kubernetes, maintenance,
     store::ProposeError,
 };
 
+/// Creates a cluster. Call it within `cpu_bound`.
 pub(crate) async fn create(server: &Server, mut request: Request<CreateClusterRequest>) -> RpcResult<Cluster> {
     // Taken out of the request for the same reason as in `apply`.
     let sources = request.get_mut().addons.take();
     let (request, body) = read_mutation(server, request)?;
     let spec = super::wire::parse_spec(body.spec)?;
     maintenance::generations::check_new(&spec, &Default::default())?;
-    let addons = addons::wire::parse(sources).await?.unwrap_or_default();
-    let id =
-        cpu_bound(Box::pin(apply::create_with_addons(server, &request, (spec, NodeTokens::default()), addons))).await?;
+    let addons = addons::wire::parse(sources.unwrap_or_default(), Content::Parse)?;
+    let id = Box::pin(apply::create_with_addons(server, &request, (spec, NodeTokens::default()), addons)).await?;
     Ok(Response::new(view(server, &id)))
 }
 
+/// Applies or compares a cluster file. Call it within `cpu_bound`.
 pub(crate) async fn apply(
     server: &Server,
     mut request: Request<ApplyClusterRequest>,
@@ -69,6 +70,7 @@ pub(crate) async fn apply(
     let wire_spec = dry_run.then(|| (&spec).into());
     let releases = maintenance::api::parse_releases(body.releases);
     let options = maintenance::api::parse_options(body.options)?;
+    let content = if is_preview { Content::Skip } else { Content::Parse };
     let params = ApplyClusterParams {
         spec,
         tokens,
@@ -78,11 +80,11 @@ pub(crate) async fn apply(
         force,
         already_applied,
         files: managed,
-        addons: addons::wire::parse(sources).await?,
+        addons: sources.map(|sources| addons::wire::parse(sources, content)).transpose()?,
         releases,
         options,
     };
-    let applied = cpu_bound(Box::pin(apply::run(server, request.clone(), params))).await?;
+    let applied = Box::pin(apply::run(server, request.clone(), params)).await?;
     let operations = crate::operations::api::requested(server, &request);
     let Applied { cluster, outcome, changes, notes, plan } = applied;
     let now_ms = server.store.now_ms();

@@ -118,6 +118,7 @@ fn render_status(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
             .chain(cluster_version::spec_lag_warning(cluster))
             .chain(spec::unmanaged_kubelet_warning(cluster))
             .chain(maintenance::wire::skipped(state, cluster))
+            .chain(maintenance::wire::outdated_runtimes(state, cluster))
             .chain(state.probe_warning(cluster).map(|warning| warning.to_string()))
             .collect(),
         cluster_info: match cluster.link.as_ref().and_then(|link| link.cluster_info_public) {

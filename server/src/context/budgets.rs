@@ -1,5 +1,5 @@
-//! Rate limits on what one user or node may write to the Raft log and the audit log, which the whole
-//! fleet shares.
+//! Rate limits on work that is no user's call: a node's reports and sign-ins. `api::limiter` limits the
+//! calls of users.
 //!
 //! Each server enforces the limits locally, so a rejected call adds no log entry.
 
@@ -9,29 +9,23 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_state::{NodeId, limits::PENDING_MAX};
+use muster_state::NodeId;
 use parking_lot::Mutex;
 
-/// The burst of certificate requests per user. Enough to get certificates for many clusters at once.
-pub const CERTIFICATES_BURST: u32 = 100;
-/// The burst of changes and dry runs per user. Enough to approve a full queue.
-pub const CHANGES_BURST: u32 = PENDING_MAX as u32;
 /// The burst of log writes per node. A join takes a few dozen.
 pub const NODE_WRITES_BURST: u32 = 600;
 
 /// The rate limiters of one server. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Budgets {
-    /// Certificate requests, by the name of a user who is not an administrator of the fleet.
-    pub certificates: RateLimiter,
-    /// Changes and dry runs, by the name of a user who is not an administrator of the fleet.
-    pub changes: RateLimiter,
     /// Log writes that an agent causes, by node ID.
     pub node_writes: RateLimiter,
     /// Calls of the sign-in service, by the caller's network.
     pub sign_in_calls: RateLimiter,
-    /// Log writes that sign-ins cause, by issuer and subject.
+    /// Log writes that sign-ins cause, by person, or by the access rule of a pipeline.
     pub sign_ins: RateLimiter,
+    /// Requests to an issuer that carry the client's credentials, by issuer.
+    pub issuer_requests: RateLimiter,
     /// Log lines and audit records about refused sign-ins, by their kind.
     pub sign_in_refusals: RateLimiter,
 }
@@ -39,12 +33,12 @@ pub struct Budgets {
 impl Default for Budgets {
     fn default() -> Self {
         Self {
-            certificates: RateLimiter::new(CERTIFICATES_BURST, Duration::from_secs(20)),
-            changes: RateLimiter::new(CHANGES_BURST, Duration::from_secs(5)),
             node_writes: RateLimiter::new(NODE_WRITES_BURST, Duration::from_secs(1)),
             // Each waiting device flow calls every 5 s, and an office may share one address.
             sign_in_calls: RateLimiter::new(300, Duration::from_millis(200)),
             sign_ins: RateLimiter::new(300, Duration::from_secs(10)),
+            // One network's calls can use a quarter of this rate.
+            issuer_requests: RateLimiter::new(600, Duration::from_millis(50)),
             sign_in_refusals: RateLimiter::new(20, Duration::from_secs(180)),
         }
     }
@@ -77,7 +71,20 @@ impl RateLimiter {
 
     /// Returns whether [`Self::take`] would succeed, without counting a call.
     pub(crate) fn allows(&self, key: &str, now: Instant) -> bool {
-        self.buckets.lock().get(key).is_none_or(|empty_at| self.wait(*empty_at, now).is_zero())
+        self.check(key, now).is_ok()
+    }
+
+    /// Returns the time until [`Self::take`] would succeed as an error, without counting a call.
+    pub(crate) fn check(&self, key: &str, now: Instant) -> Result<(), Duration> {
+        let wait = self.buckets.lock().get(key).map(|empty_at| self.wait(*empty_at, now));
+        wait.filter(|wait| !wait.is_zero()).map_or(Ok(()), Err)
+    }
+
+    /// Counts work that has happened at `now` against `key`, even beyond its limit. A call is one `refill`.
+    pub(crate) fn add(&self, key: &str, now: Instant, amount: Duration) {
+        let mut buckets = self.buckets.lock();
+        let empty_at = bucket(&mut buckets, key, now);
+        *empty_at = now.max(*empty_at) + amount;
     }
 
     fn wait(&self, empty_at: Instant, now: Instant) -> Duration {
@@ -90,13 +97,7 @@ impl RateLimiter {
     /// Returns the time until the next call is allowed, if the limit is exceeded.
     pub fn take(&self, key: &str, now: Instant) -> Result<(), Duration> {
         let mut buckets = self.buckets.lock();
-        // Pruning only a full map keeps a call's cost constant when 10,000 agents connect.
-        if buckets.len() == buckets.capacity() {
-            buckets.retain(|_, empty_at| *empty_at > now);
-            let live = buckets.len();
-            buckets.reserve(live);
-        }
-        let empty_at = buckets.entry(key.to_owned()).or_insert(now);
+        let empty_at = bucket(&mut buckets, key, now);
         let wait = self.wait(*empty_at, now);
         if !wait.is_zero() {
             return Err(wait);
@@ -104,6 +105,17 @@ impl RateLimiter {
         *empty_at = now.max(*empty_at) + self.refill;
         Ok(())
     }
+}
+
+/// Returns the time at which the bucket of `key` will be empty.
+fn bucket<'a>(buckets: &'a mut HashMap<String, Instant>, key: &str, now: Instant) -> &'a mut Instant {
+    // Pruning only a full map keeps a call's cost constant when 10,000 agents connect.
+    if buckets.len() == buckets.capacity() {
+        buckets.retain(|_, empty_at| *empty_at > now);
+        let live = buckets.len();
+        buckets.reserve(live);
+    }
+    buckets.entry(key.to_owned()).or_insert(now)
 }
 
 #[cfg(test)]

@@ -48,7 +48,9 @@ impl<'a> From<&'a SecretName> for Secret<'a> {
             SecretName::Addon(cluster, name) => Self::Addon(cluster, name),
             SecretName::ManagedFiles(cluster, _) | SecretName::SnapshotFiles(cluster, _) => Self::ManagedFiles(cluster),
             SecretName::SnapshotKey(cluster, id) => Self::SnapshotKey(cluster, id),
-            SecretName::StandbyKey(cluster, key) => Self::ClusterKey(cluster, key.private_file()),
+            SecretName::StandbyKey(cluster, key) | SecretName::RestoreKey(cluster, key) => {
+                Self::ClusterKey(cluster, key.private_file())
+            }
             SecretName::OidcClient(name) => Self::OidcClient(name),
             SecretName::Bmc(cluster, name) => Self::Bmc(cluster, name),
             SecretName::FileHashKey(cluster) => Self::FileHashKey(cluster),

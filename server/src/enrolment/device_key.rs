@@ -28,7 +28,8 @@ pub(super) fn verify_for_renewal(
     let Some(proof) = &renewal.device_key else { return Ok(None) };
     let leaf = server.store.read(|state| state.nodes.get(node)?.identity.certificate.as_ref()?.chain.first().cloned());
     let Some(leaf) = leaf else { return Ok(None) };
-    verify(proof, Subject::Renewal { certificate: &leaf.0, csr: &renewal.csr.0 }).map(Some)
+    let Renewal { csr, sealing_key, .. } = renewal;
+    verify(proof, Subject::Renewal { certificate: &leaf.0, csr: &csr.0, sealing_key: &sealing_key.0 }).map(Some)
 }
 
 fn verify(proof: &DeviceKeyProof, subject: Subject<'_>) -> Result<VerifiedDeviceKey, SignError> {

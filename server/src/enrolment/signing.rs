@@ -8,7 +8,7 @@ use muster_secrets::pki::{CertificateRequest, LeafParams};
 use muster_state::{
     Bytes, Digest, JobId, NodeId, Refusal,
     command::{IssueCertificate, JobOutcome, RenewIdentity, Report},
-    record::{Certificate, Job, JobKind, JobState},
+    record::{Certificate, Job, JobKind, JobState, Recipient},
 };
 use muster_trust::{
     Peer, Role, SpiffeId,
@@ -36,6 +36,8 @@ pub struct Renewal {
     pub generation: u64,
     /// Certificate signing request for the new key, in PKCS#10 DER.
     pub csr: Bytes,
+    /// The new HPKE public key.
+    pub sealing_key: Bytes,
     /// A signature over the new key's CSR, made with the node's device key (in its TPM or
     /// firmware).
     pub device_key: Option<DeviceKeyProof>,
@@ -99,7 +101,9 @@ async fn bind_next(server: &Server, node: &NodeId, renewal: Renewal) -> Result<(
     let identity = SpiffeId::new(server.fleet.as_str(), Role::Node, node.as_str()).map_err(invalid_request)?;
     request.check_names(&identity).map_err(invalid_request)?;
     let new_key = Digest(*request.pin().as_bytes());
-    let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr: csr.clone(), device_key };
+    SealingPublicKey::from_bytes(&renewal.sealing_key.0).map_err(invalid_request)?;
+    let (csr, sealing_key) = (csr.clone(), renewal.sealing_key);
+    let command = RenewIdentity { node: node.clone(), key, generation, new_key, csr, sealing_key, device_key };
     match server.store.propose(command).await? {
         0 => Err(Refusal::Locked("the node's key was renewed twice with different new keys".into()).into()),
         next => Ok((next, new_key, renewal.csr)),
@@ -118,10 +122,10 @@ pub async fn payload(
     server: &Server,
     node: &NodeId,
     (attempt, step): (u32, &InstructionJob),
-    sealing_key: &Bytes,
+    recipient: &Recipient,
 ) -> Result<Option<SealedToNode>, SignError> {
     server.keys()?;
-    let why = match sealed(server, node, (attempt, &step.id), sealing_key) {
+    let why = match sealed(server, node, (attempt, &step.id), recipient) {
         Ok(sealed) => return Ok(Some(sealed)),
         Err(err) => format!("cannot build this step's payload: {err:#}"),
     };
@@ -140,12 +144,12 @@ fn sealed(
     server: &Server,
     node: &NodeId,
     (attempt, step): (u32, &JobId),
-    sealing_key: &Bytes,
+    recipient: &Recipient,
 ) -> anyhow::Result<SealedToNode> {
     let payload = encode(payload::render(server, node, step)?);
     let (fleet, node_id) = (server.fleet.to_string(), node.to_string());
     let context = SealContext { fleet, node_id, attempt, step: step.to_string() };
-    let key = SealingPublicKey::from_bytes(&sealing_key.0)?;
+    let key = SealingPublicKey::from_bytes(recipient.sealing_key())?;
     seal_to(&key, &context.encode_to_vec(), &payload).context("encrypting a job's payload for its node")
 }
 

@@ -31,6 +31,9 @@ pub async fn check_restorable(server: &Server, cluster: &ClusterId, number: u64)
     let (preamble, _) =
         plaintext.read_preamble().await.map_err(|error| refused(format!("is unreadable ({error:#})")))?;
     let ca = preamble.file(&format!("{DEFAULT_CERTIFICATES_DIR}/{CA_CRT}"));
+    // The restore retires the CAs that surviving control planes have from a rotation that the records lack.
+    let lost = server.store.read(|state| state.lost_ca_pins(&plaintext.cluster));
+    plaintext.cluster.pki.retired.extend(lost);
     let mut stored = plaintext.cluster.certificates.iter().filter(|it| it.name == CA_CRT);
     // A simulated machine has no PKI.
     if !(plaintext.snapshot.content.simulated
@@ -67,10 +70,11 @@ impl Download {
     pub async fn begin(server: &Server, node: NodeId, key: Digest) -> Result<Self, OperationError> {
         let found = server.store.read(|state| {
             let (cluster, number) = authorise(state, &node, &key)?;
-            Ok((cluster.clone(), number, state.node(&node)?.identity.sealing_key.clone()))
+            Ok((cluster.clone(), number, state.recipient(&node, &key)?))
         });
-        let (cluster, number, sealing_key) = found.map_err(ProposeError::Refused)?;
-        let sealing_key = SealingPublicKey::from_bytes(&sealing_key.0).context("reading the node's sealing key")?;
+        let (cluster, number, recipient) = found.map_err(ProposeError::Refused)?;
+        let sealing_key =
+            SealingPublicKey::from_bytes(recipient.sealing_key()).context("reading the node's sealing key")?;
         let plaintext = Box::pin(Plaintext::open(server, &cluster, number)).await?;
         let caller = format!("node/{node}");
         server.store.propose(ReleaseSnapshot { cluster, number, caller, node: Some(node.clone()) }).await?;
@@ -101,5 +105,6 @@ fn authorise<'a>(state: &'a State, node: &NodeId, key: &Digest) -> Result<(&'a C
     if !state.node(node)?.owns_key(key) {
         return Err(Refusal::not_found("key", *key));
     }
-    state.snapshot_to_restore(node)
+    let snapshot = state.snapshot_to_restore(node)?;
+    state.recipient(node, key).map(|_| snapshot)
 }

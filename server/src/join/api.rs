@@ -152,9 +152,10 @@ muster_proto::impl_service!(
 
         async fn renew(&self, request: Request<RenewRequest>) -> RpcResult<RenewResponse> {
             let node = self.writer(&request)?;
-            let RenewRequest { csr_der, generation, device_key } = request.into_inner();
+            let RenewRequest { csr_der, generation, device_key, sealing_public_key } = request.into_inner();
             let device_key = device_key.map(enrolment::wire::device_key_proof);
-            let renewal = Some(Renewal { key: node.key, generation, csr: csr_der.into(), device_key });
+            let (csr, sealing_key) = (csr_der.into(), sealing_public_key.into());
+            let renewal = Some(Renewal { key: node.key, generation, csr, sealing_key, device_key });
             let renewed = signing::certify(&self.server, node.id, renewal).await;
             let (generation, certificate) = renewed.map_err(identity_status)?;
             let certificate_chain = certificate.chain.into_iter().map(|der| der.0).collect();

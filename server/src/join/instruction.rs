@@ -42,6 +42,8 @@ pub struct Instruction {
     /// Whether the agent should relay connections from the Muster servers to the cluster's
     /// Kubernetes API.
     pub wants_tunnel: bool,
+    /// Whether the agent must renew its keys now, because they may have been copied.
+    pub wants_new_keys: bool,
     /// The virtual IPs for which the node must run keepalived.
     pub virtual_ips: Vec<muster_cluster::virtual_ip::Instance>,
 }
@@ -58,7 +60,7 @@ pub struct InstructionJob {
     /// Whether the job has a payload.
     has_payload: bool,
     /// Whether the agent may run the job now. It is `false` while the job waits for an earlier job
-    /// or a lock, and while the node is quarantined.
+    /// or a lock, while the node is quarantined, and while its payload is withheld.
     pub open: bool,
     /// Whether the job's success has been committed.
     pub done: bool,
@@ -70,6 +72,14 @@ impl InstructionJob {
     pub fn needs_payload(&self) -> bool {
         self.has_payload && self.open && !self.done
     }
+}
+
+/// Returns the job's argument without the permission to remove encryption keys. The job stays open, because
+/// it may have to finish or roll back a change that it has begun.
+fn without_cleared_keys(job: &Job) -> JobArgument {
+    let mut target = job.argument().update_target().cloned().unwrap_or_default();
+    target.cleared_keys.clear();
+    JobArgument::Update(Box::new(target))
 }
 
 /// Returns the work that the agent of node `id` must do now, or `None` if the node does not exist.
@@ -89,15 +99,17 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
     let argument = |job: &Job| match (cluster, restore) {
         (Some(cluster), _) if makes_certificates(job.kind) => JobArgument::Renewal(renewal_settings(cluster)),
         (_, Some(restore)) if job.kind == JobKind::Restore => JobArgument::Restore(restore.target.clone()),
+        (Some(cluster), _) if cluster.have_cleared_keys_expired(job, state.now_ms) => without_cleared_keys(job),
         _ if job.kind == JobKind::PreparePatch => state.patch_download_argument(node, job),
         _ => job.argument().clone(),
     };
+    let may_receive = state.why_secrets_are_withheld(node).is_none();
     let to_instruction_job = |job: &Job| InstructionJob {
         id: job.id.clone(),
         kind: job.kind,
         argument: argument(job),
         has_payload: super::payload::is_needed(job),
-        open: state.is_due(node, job),
+        open: state.is_due(node, job) && (may_receive || !super::payload::is_needed(job)),
         done: job.state == JobState::Done,
     };
     Some(Instruction {
@@ -112,6 +124,7 @@ pub fn for_node(state: &State, id: &NodeId) -> Option<Instruction> {
         jobs: node.steps.iter().chain(node.open_jobs()).map(to_instruction_job).collect(),
         wants_firmware_key: state.wants_firmware_key(node),
         wants_tunnel: node.wants_tunnel(),
+        wants_new_keys: node.locked.is_none() && state.forced_renewals_left(node) > 0,
         virtual_ips: cluster.map(|cluster| state.virtual_ip_instances(cluster, node)).unwrap_or_default(),
         removed_servers: state.removed_servers().collect(),
         requirements: checks

@@ -73,7 +73,7 @@ struct Records {
 }
 
 /// Checks whether a job has a payload.
-pub(super) fn is_needed(job: &Job) -> bool {
+pub(crate) fn is_needed(job: &Job) -> bool {
     job.kind.is_join_call()
         || job.kind.updates_pki()
         || matches!(job.kind, JobKind::Adopt | JobKind::PrepareRestore | JobKind::Restore | JobKind::PrepareHost)
@@ -100,6 +100,10 @@ pub fn render(server: &Server, node: &NodeId, job: &JobId) -> anyhow::Result<Pay
     if records.job.kind.begins_join() || records.job.kind == JobKind::Adopt {
         payload.files.extend(configuration::initial_files(server, &records)?);
         payload.files.extend(pki_files::initial_revisions(&records.cluster));
+    }
+    if records.job.kind.begins_join() && records.node.is_control_plane() && records.cluster.pki.rotation.is_some() {
+        // kubeadm alone would render a controller manager that cannot sign with a bundle.
+        payload.files.extend(pki_files::rotation(server, &records.cluster, JobKind::UpdateControlPlanePki)?.files);
     }
     Ok(payload)
 }

@@ -23,6 +23,7 @@ pub fn render(now: &Instruction, revision: u64) -> Wire {
         kubernetes_version: now.kubernetes_version.clone(),
         wants_firmware_key: now.wants_firmware_key,
         wants_tunnel: now.wants_tunnel,
+        wants_new_keys: now.wants_new_keys,
         virtual_ips: now.virtual_ips.iter().filter_map(convert).collect(),
         removed_servers: now.removed_servers.clone(),
         requirements: now.requirements.as_ref().and_then(convert),

@@ -74,7 +74,7 @@ pub(crate) async fn nodes(server: &Server, request: Request<MaintainNodesRequest
     let action: NodeAction = body.action().as_str_name().parse().map_err(unknown)?;
     let nodes = resolve_nodes(server, &body.nodes)?;
     let drain = super::wire::parse_drain_options(body.drain)?;
-    let command = MaintainNodes { nodes, action, drain, now: body.now };
+    let command = MaintainNodes { nodes, action, drain, now: body.now, allows_quorum_loss: body.allow_quorum_loss };
     server.store.propose_for(request.clone(), command).await?;
     Ok(operations::api::response(server, &request))
 }
@@ -112,9 +112,17 @@ pub(crate) fn parse_releases(releases: Vec<UpgradeRelease>) -> Vec<Release> {
 }
 
 pub(crate) fn parse_options(options: Option<WireOptions>) -> Result<RolloutOptions, OperationError> {
-    let WireOptions { now, no_snapshot, overwrite_drift, allow_unknown_version, drain } = options.unwrap_or_default();
+    let WireOptions { now, no_snapshot, overwrite_drift, allow_unknown_version, allow_quorum_loss, drain } =
+        options.unwrap_or_default();
     let drain = super::wire::parse_drain_options(drain)?;
-    Ok(RolloutOptions { ignores_window: now, no_snapshot, overwrite_drift, allow_unknown_version, drain })
+    Ok(RolloutOptions {
+        ignores_window: now,
+        no_snapshot,
+        overwrite_drift,
+        allow_unknown_version,
+        allows_quorum_loss: allow_quorum_loss,
+        drain,
+    })
 }
 
 fn build_plan(server: &Server, upgrade_command: &StartRollout) -> Result<rollout_plan::RolloutPlan, Status> {

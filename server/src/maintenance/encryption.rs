@@ -197,12 +197,16 @@ pub(crate) fn check_step(running: &[Running], generation: &Generation) -> KeyChe
     }
 }
 
-/// Checks the change of keys that the running rollout is about to make on `node`. See [`check_step`].
+/// Checks the change of keys that the running rollout is about to make on `node`. Without a rollout, checks
+/// the keys that control planes get which join the restored `node`. See [`check_step`].
 pub(crate) fn check_update(state: &State, cluster: &Cluster, node: &Node) -> KeyCheck {
     match cluster.rolling_generation() {
         // Only the node's agent can decide whether its invalid configuration may be replaced.
         Some(generation) if Running::on(node).encryption.is_some() => {
             check_step(&Running::all(state, cluster), generation)
+        }
+        None if cluster.has_running_restore() => {
+            check_step(&Running::all(state, cluster), &cluster.configuration.published)
         }
         _ => KeyCheck::Cleared(Vec::new()),
     }

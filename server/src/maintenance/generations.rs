@@ -183,12 +183,17 @@ pub(crate) fn next(
     let is_stored = wanted == desired.settings && !configuration.rolled_back && observed.generation_ahead.is_none();
     let is_running = observed.runs(spec, &wanted);
     let has_rollout = !configuration.pending.is_empty() || !observed.digests.is_empty();
-    if is_stored && (is_running || is_preview || !has_rollout) {
+    // A lost control plane cannot report its encryption keys, and a restore may need the new host settings.
+    let changes_only_hosts = cluster.defers_rollouts()
+        && observed.generation_ahead.is_none()
+        && wanted.host != configuration.published.settings.host
+        && configuration.generations().all(|it| it.settings.equals_except_host(&wanted));
+    if is_stored && (is_running || is_preview || !has_rollout || changes_only_hosts) {
         return Ok(NextGenerations { is_running, ..NextGenerations::default() });
     }
     check_removed_files(&desired.settings, spec)?;
     let started: Vec<_> = stored.iter().filter(|(it, _)| it.started).map(|(it, own)| (&it.settings, own)).collect();
-    let EncryptionPlan { intermediate, removed, notes } = if is_preview || is_running {
+    let EncryptionPlan { intermediate, removed, notes } = if is_preview || is_running || changes_only_hosts {
         EncryptionPlan::default()
     } else {
         plan_encryption(cluster, observed, &started, (&wanted, contents))?

@@ -11,7 +11,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     PauseReason, State,
     command::Publication,
-    disruption::{Override, Rule},
+    disruption::{Override, PoolUsage, Rule},
     maintenance::{
         Machine, MaintenancePlan, RolloutView, UpdateResult, Wait,
         record::{Purpose, Rollout, StageEntry, Step},
@@ -19,6 +19,7 @@ use muster_state::{
     record::{Cluster, JobKind, Node},
 };
 
+use super::rollout_plan::format_names;
 use crate::api::wire::time::timestamp;
 use crate::context::OperationError;
 
@@ -56,7 +57,10 @@ pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Clust
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
         rollout: record.rollout.as_ref().map(|it| upgrade(it, machines)),
+        key_removal: state.control_planes(&cluster.id).find_map(|node| key_removal(state, node)).unwrap_or_default(),
         cordoned: count(machines, |machine| machine.step().is_some_and(|step| step != Step::Verifying)),
+        held_places: crate::power::wire::held_places(state, cluster, now_ms),
+        pending_power_cuts: crate::power::wire::pending_cuts(state, cluster, now_ms),
         ..ClusterMaintenance::default()
     };
     if let Some(maintenance_plan) = &maintenance_plan {
@@ -122,7 +126,7 @@ fn safety_pauses(state: &State, cluster: &Cluster) -> Vec<SafetyPause> {
             }
             PauseReason::DataChanged => format!(
                 "to return to the last good snapshot: `muster cluster restore {0}`; to keep the data, as after a manual \
-                 restore: `muster cluster accept-data {0}`",
+                 restore: `muster cluster accept-data {0}`; if etcd's disk was only not mounted, first: `muster node reboot NAME`",
                 cluster.spec.name
             ),
             PauseReason::ClockMismatch => {
@@ -154,6 +158,17 @@ pub fn skipped(state: &State, cluster: &Cluster) -> Option<String> {
     let names: Vec<String> = state.nodes_of(&cluster.id).filter(is_behind).map(Node::label).collect();
     let some = names[..names.len().min(LISTED_NAMES_MAX)].join(", ");
     (!names.is_empty()).then(|| format!("{} skipped machines do not run {}, such as {some}", names.len(), upgrade.to()))
+}
+
+/// Returns a warning if nodes lack the container runtime of a replaced bundle.
+pub fn outdated_runtimes(state: &State, cluster: &Cluster) -> Option<String> {
+    let pool = &state.nodes_with_outdated_runtime(cluster).next()?.placement()?.pool;
+    let names = format_names(state.nodes_with_outdated_runtime(cluster).map(Node::label))?;
+    Some(format!(
+        "the bundle has another containerd or runc than {names}: drain and update them pool by pool, with `muster \
+         node patch --runtime --cluster {} --pool {pool}`",
+        cluster.spec.name
+    ))
 }
 
 fn count(machines: &[Machine], counts: impl Fn(&Machine) -> bool) -> u32 {
@@ -218,7 +233,10 @@ impl WaitFormatter<'_> {
                     skip.unwrap_or_default()
                 )
             }
-            Wait::ControlPlanes(at) => self.violation(at, &[Rule::Exclusion, Rule::Quorum], "control planes"),
+            Wait::ControlPlanes(at) => {
+                self.violation(at, &[Rule::Exclusion, Rule::Quorum, Rule::Budget], "control planes")
+            }
+            Wait::LastNode(at) => self.violation(at, &[Rule::LastNode], "the last nodes of pools"),
             Wait::Budget(at) | Wait::LeftBehind(at) => self.budget(at),
             Wait::Domain(at) => self.violation(at, &[Rule::Domain], "domains"),
             Wait::Canary(at) => format!("pool {} waits until its first machine is updated", pool(at)),
@@ -269,7 +287,7 @@ impl WaitFormatter<'_> {
         let blocker = self.state.job_blocker(
             node,
             JobKind::RepairControlPlane,
-            &[Override::Repair, Override::Now],
+            &[Override::Repair, Override::Recovery, Override::Now],
             self.state.now_ms,
         );
         let blocker = node.why_unable().map(|it| it.to_string()).or_else(|| blocker.map(|it| it.to_string()));
@@ -334,21 +352,27 @@ impl WaitFormatter<'_> {
     /// down for a reason other than maintenance.
     fn budget(&self, pool: usize) -> String {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
-        let down = || nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.availability.is_down());
-        let others = down()
+        let down = nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.availability.is_down());
+        let others = down
             .filter(|(node, it)| !it.is_in_cycle() && (node.maintenance_job().is_none() || node.attached.is_none()))
             .take(LISTED_NAMES_MAX)
             .map(|(node, machine)| {
                 let why = match (node.disconnection(), machine.cycle) {
                     _ if machine.result == UpdateResult::LeftBehind => "left behind",
                     (_, Some(_)) => "drained",
+                    _ if node.placement().is_some_and(|it| self.cluster.place(&it.name).is_some()) => "not back yet",
                     (Some(_), None) => "disconnected",
                     (None, None) => "not Ready, or cordoned by somebody else",
                 };
                 format!("; {} is {why}", node.label())
             });
-        let (name, budget) = (&self.cluster.spec.pools[pool].name, view.pools[pool].usage.budget);
-        format!("pool {name} has {} down, and maxUnavailable is {budget}{}", down().count(), others.collect::<String>())
+        let (name, PoolUsage { budget, down, .. }) = (&self.cluster.spec.pools[pool].name, view.pools[pool].usage);
+        let vacant = self.state.vacant_places(self.cluster).filter(|(_, place)| place.pool == *name);
+        let absent = vacant.take(LISTED_NAMES_MAX).map(|(node, _)| format!("; {node} is not back yet"));
+        format!(
+            "pool {name} has {down} down, and maxUnavailable is {budget}{}",
+            others.chain(absent).collect::<String>()
+        )
     }
 
     /// Returns the command that a user should run to unblock maintenance. `wait` is the reason why
@@ -361,6 +385,9 @@ impl WaitFormatter<'_> {
                 && !self.maintenance_plan.nodes[at].local_changes().is_empty()
         };
         let configures = self.maintenance_plan.view.rollout.as_ref().is_some_and(RolloutView::publishes);
+        // The rotation's command repeats only its own jobs.
+        let is_of_rotation = self.cluster.pki.rotation.is_some()
+            && !matches!(wait, Wait::Failed(at) if !self.maintenance_plan.nodes[at].has_failed_rotation());
         let is_draining = |at: usize| self.maintenance_plan.view.machines[at].step() == Some(Step::Draining);
         match wait {
             Wait::Failed(at) if is_draining(at) => {
@@ -371,14 +398,14 @@ impl WaitFormatter<'_> {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("`muster logs {node}`, and once it is fixed: `muster node remove {node}`")
             }
-            Wait::Failed(_) | Wait::PublicationFailed | Wait::NodeAhead if self.cluster.pki.rotation.is_some() => {
+            Wait::Failed(_) | Wait::PublicationFailed | Wait::NodeAhead if is_of_rotation => {
                 format!("fix the problem, then: `muster cluster rotate-ca {}`", self.cluster.spec.name)
             }
             Wait::Failed(at) if has_local_changes(at) => format!(
                 "to print the lines that keep the local changes: `muster cluster describe {}`; --overwrite-drift discards them",
                 self.cluster.spec.name
             ),
-            Wait::Failed(at) if configures => format!(
+            Wait::Failed(at) if configures && self.cluster.pki.rotation.is_none() => format!(
                 "correct the cluster file and apply it; or fix the node, then: `muster node retry {}`",
                 self.maintenance_plan.nodes[at].label()
             ),
@@ -404,6 +431,9 @@ fn current_activity(state: &State, node: &Node) -> String {
         return why.to_string();
     }
     if let Some(job) = node.maintenance_job() {
+        if let Some(why) = state.why_secrets_are_withheld(node).filter(|_| job.started_ms == 0) {
+            return why.to_string();
+        }
         return match (node.attached, job.phase.as_str()) {
             (None, _) if job.kind == JobKind::Reboot => "it is rebooting".to_owned(),
             (None, _) if job.kind.removes_node() => format!(
@@ -445,6 +475,17 @@ fn current_activity(state: &State, node: &Node) -> String {
         Step::Held => "it is cordoned until `muster node uncordon`",
     }
     .to_owned()
+}
+
+/// Describes the encryption keys that the open job of `node` removes, if any.
+fn key_removal(state: &State, node: &Node) -> Option<String> {
+    let (job, cluster) = node.maintenance_job().zip(state.clusters.get(&node.placement()?.cluster))?;
+    let keys = format_names(job.cleared_keys().iter().map(ToString::to_string))?;
+    Some(if cluster.have_cleared_keys_expired(job, state.now_ms) {
+        format!("unless {} has already removed {keys}, etcd is scanned again first", node.label())
+    } else {
+        format!("{} may remove {keys}, which no stored object needs", node.label())
+    })
 }
 
 /// Renders a node's maintenance status, or returns `None` if it has never had any maintenance.

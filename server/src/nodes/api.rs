@@ -12,7 +12,7 @@ use muster_proto::admin::v1::{
 use muster_proto::enrolment::v1::Phase;
 use muster_state::{
     ClusterId, NodeId, Refusal, State,
-    command::{DenyNode, LockNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode, WipeDisk},
+    command::{DenyNode, LockNode, RebindNode, RemoveNode, RemovePendingNodes, RetryNode, UnlockNode, WipeDisk},
     configuration::Digests,
     record::{Node as Record, Role, UserRole, UserScope},
 };
@@ -40,7 +40,7 @@ pub(crate) enum NodeOperation {
 
 pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decision: NodeOperation) -> RpcResult<Node> {
     let workers_only = workers_only(server, &request);
-    let (request, NodeRequest { node, reason, force, .. }) = read_mutation(server, request)?;
+    let (request, NodeRequest { node, reason, force, key_fingerprint, .. }) = read_mutation(server, request)?;
     let id = server.store.read(|state| resolve::node_id(state, "node", &node))?;
     let may_go = matches!(decision, NodeOperation::Deny | NodeOperation::Forget);
     let before = may_go.then(|| Filter::everything().view(server, &id)).flatten();
@@ -62,7 +62,11 @@ pub(crate) async fn decide(server: &Server, request: Request<NodeRequest>, decis
         NodeOperation::Unlock if workers_only && !is_confirmed_worker(server, &id).await => {
             needs_administrator("unlocking a control plane gives it access to its cluster's secrets")
         }
-        NodeOperation::Unlock => store.propose_for(request, UnlockNode { node }).await,
+        NodeOperation::Unlock if key_fingerprint.is_empty() => store.propose_for(request, UnlockNode { node }).await,
+        NodeOperation::Unlock => {
+            let key = super::wire::parse_fingerprint("key_fingerprint", &key_fingerprint)?;
+            store.propose_for(request, RebindNode { node, key }).await
+        }
     };
     decided?;
     Ok(Response::new(render_node(server, &id, before, workers_only)))

@@ -69,6 +69,7 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     let cluster = node.placement().and_then(|place| state.clusters.get(&place.cluster));
     let configuration_generation = cluster.map_or(0, |cluster| digests.generation_of(cluster, node));
     let location = PoolView::of(state, node);
+    let withheld = state.why_release_needs_consent(node).filter(|_| node.locked.is_none());
     let rendered = Wire {
         id: node.id.to_string(),
         name: node.placement().map(|placement| placement.name.to_string()).unwrap_or_default(),
@@ -87,6 +88,8 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
         simulated: node.simulated,
         conditions: condition::of_node(state, node, configuration_generation),
         locked: node.locked.is_some(),
+        secrets_withheld: withheld.map(|why| why.to_string()).unwrap_or_default(),
+        keys_contested: node.is_contested(),
         attempt: node.attempt,
         steps: node.steps.iter().map(|one| step(state, node, one)).collect(),
         failure: node.failure.as_ref().map(failure),
@@ -106,7 +109,6 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
         only_control_plane: state.is_only_control_plane(node),
         device_key: device_key(state, node),
         rejoins_automatically: node.is_returning(),
-        user_reasons: user_reasons(state, node),
         wipe_disks: node.install.wipe.iter().cloned().collect(),
         fenced: state.is_node_fenced(node),
         os_installed: node.install.os_boot_id.is_some(),
@@ -117,19 +119,6 @@ fn render_record(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     } else {
         network::explain(state, node, rendered)
     }
-}
-
-/// Returns the user-written text that the node's status message may quote, such as the reason given
-/// for removing an earlier node on the same machine.
-fn user_reasons(state: &State, node: &Node) -> Vec<String> {
-    let removed = node.pending_from().map(|_| {
-        let undoable = state.undoable(node).and_then(|was| state.removed_nodes.get(&was.id));
-        [undoable, state.removed_like(&node.identity.key, &node.facts)]
-    });
-    let messages = removed.into_iter().flatten().flatten().map(|removed| &removed.reason).chain([&node.message]);
-    let mut reasons: Vec<String> = messages.filter_map(|message| message.user_reason()).map(str::to_owned).collect();
-    reasons.dedup();
-    reasons
 }
 
 fn device_key(state: &State, node: &Node) -> String {
@@ -319,12 +308,19 @@ fn timeline(node: &Node) -> Vec<PhaseTime> {
     phases.collect()
 }
 
+/// Returns the command that unlocks a node with contested keys. The fingerprint must come from the machine's
+/// console, so the command has a placeholder.
+fn rebind_command(node: &Node) -> String {
+    format!("muster node unlock {} --fingerprint FINGERPRINT", node.id)
+}
+
 /// Returns the suggested command that unblocks the node. Users paste it into shells, so it never
 /// contains machine-reported text.
 fn next(node: &Node) -> String {
     let stopped = node.failure.as_ref().is_some_and(|failure| failure.retry_at_ms == 0);
     let is_member = node.preflight.as_ref().is_some_and(|report| report.finding(CLUSTER_MEMBER).is_some());
     match node.phase {
+        Phase::Locked if node.is_contested() => rebind_command(node),
         Phase::Locked => format!("muster node unlock {}", node.id),
         Phase::Preflight | Phase::Failed if is_member && node.steps.is_empty() => {
             format!("muster node adopt {}", node.id)

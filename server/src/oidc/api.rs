@@ -107,7 +107,7 @@ fn report(server: &Server, from: IpAddr, error: ExchangeError) -> Status {
         ExchangeError::Denied(_) => (Code::PermissionDenied, "IssuerRefused"),
         ExchangeError::Rejected(rejection) => (Code::PermissionDenied, rejection.into()),
         ExchangeError::Unavailable(_) => (Code::Unavailable, "IssuerUnavailable"),
-        ExchangeError::RateLimited => (Code::ResourceExhausted, "RateLimited"),
+        ExchangeError::RateLimited | ExchangeError::IssuerRateLimited => (Code::ResourceExhausted, "RateLimited"),
     };
     metrics::authentication_failed(AuthenticationFailure::Oidc);
     if server.budgets.sign_in_refusals.take(reason, Instant::now()).is_ok() {

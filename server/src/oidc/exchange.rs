@@ -87,6 +87,8 @@ pub(super) enum ExchangeError {
     Unavailable(#[from] anyhow::Error),
     #[error("too many sign-in requests; try again in a minute")]
     RateLimited,
+    #[error("this server has sent too many requests to the issuer; try again in a minute")]
+    IssuerRateLimited,
     #[error(transparent)]
     Failed(#[from] OperationError),
 }
@@ -96,10 +98,11 @@ pub(super) fn audience(server: &Server, spec: &IssuerSpec) -> String {
     spec.client_id.clone().unwrap_or_else(|| format!("muster:{}", server.fleet))
 }
 
-/// Returns the names of the issuers through which people sign in.
+/// Returns the names of the issuers through which people sign in. Nobody is sent to a disabled one.
 pub(crate) fn issuers_for_people(server: &Server) -> Vec<String> {
     server.store.read(|state| {
-        state.issuers.iter().filter(|(_, it)| it.spec.client_id.is_some()).map(|(name, _)| name.clone()).collect()
+        let enabled = state.issuers.iter().filter(|(_, it)| it.disabled_rules.is_empty() || !it.spec.rules.is_empty());
+        enabled.filter(|(_, it)| it.spec.client_id.is_some()).map(|(name, _)| name.clone()).collect()
     })
 }
 
@@ -128,6 +131,7 @@ pub(super) async fn start(
         ]);
         return Ok(Authorization { issuer, url: url.into(), ..Authorization::default() });
     }
+    client.check_device_flow()?;
     let unsupported =
         || OperationError::FailedPrecondition(format!("issuer {issuer} has no device flow; omit --device"));
     let endpoint = metadata.device_authorization_endpoint.as_deref().ok_or_else(unsupported)?;
@@ -269,7 +273,20 @@ impl<'a> Client<'a> {
         format!("{origin}/sign-in/{}/callback", self.name)
     }
 
+    fn check_device_flow(&self) -> Result<(), OperationError> {
+        if self.issuer.spec.device_flow {
+            return Ok(());
+        }
+        Err(OperationError::FailedPrecondition(format!(
+            "the device flow is off for issuer {}; omit --device, or ask an administrator to set spec.deviceFlow",
+            self.name
+        )))
+    }
+
     async fn post(&self, url: &str, fields: &[(&str, &str)]) -> Result<Value, ExchangeError> {
+        // Anyone can cause this request, and the issuer may block a client that sends too many.
+        let budget = self.server.budgets.issuer_requests.take(&self.name, std::time::Instant::now());
+        budget.map_err(|_| ExchangeError::IssuerRateLimited)?;
         let keys = self.server.keys().map_err(OperationError::from)?;
         let secret =
             self.issuer.client_secret.as_ref().map(|it| Secret::OidcClient(&self.name).open_text(&keys.sealer, it));
@@ -291,6 +308,7 @@ impl<'a> Client<'a> {
         let (response, nonce) = match credential {
             Credential::IdentityToken(token) => return Ok(Tokens { id: token.clone(), access: None, nonce: None }),
             Credential::DeviceCode(code) => {
+                self.check_device_flow()?;
                 let fields = [("grant_type", "urn:ietf:params:oauth:grant-type:device_code"), ("device_code", code)];
                 (self.post(endpoint()?, &fields).await?, None)
             }
@@ -342,8 +360,11 @@ impl<'a> Client<'a> {
         let SignedToken { mut claims, subject, digest } = token;
         self.complete_claims(&mut claims, tokens).await?;
         let access = server.store.read(|state| rules::access(spec, &claims, |id| state.clusters.contains_key(id)));
-        let (role, scope) = access.ok_or(Rejection::NoMatchingRule)?;
-        let budget = server.budgets.sign_ins.take(&format!("{}:{subject}", self.name), std::time::Instant::now());
+        let rules::Access { role, scope, rule } = access.ok_or(Rejection::NoMatchingRule)?;
+        let identity = OidcIdentity { issuer: self.name.clone(), subject };
+        let rule = spec.client_id.is_none().then_some(rule);
+        let record = SignInRecord { identity, rule, token: digest, token_expires_ms };
+        let budget = server.budgets.sign_ins.take(&record.limited_as(), std::time::Instant::now());
         budget.map_err(|_| ExchangeError::RateLimited)?;
         let name = user_name(&claims, &key.digest);
         // The certificate of a retry must not outlast the user.
@@ -352,8 +373,6 @@ impl<'a> Client<'a> {
         let (_, certificate) = certificate::sign(server, &name, Some(ttl_ms), key.csr)?;
         let expires_ms = Some(certificate.not_after_ms);
         let user = AddUser { scope: scope.clone(), expires_ms, ..AddUser::new(name, key.digest, role) };
-        let identity = OidcIdentity { issuer: self.name.clone(), subject };
-        let record = SignInRecord { identity, token: digest, token_expires_ms };
         match server.store.propose(SignIn { user, record, issuer_revision: self.issuer.revision }).await {
             Ok(()) => Ok(SignedIn { certificate, role, scope }),
             Err(ProposeError::Refused(refusal)) if refusal == SignIn::token_reused() => {

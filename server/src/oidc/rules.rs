@@ -1,7 +1,11 @@
 //! Validates an issuer's access rules, and maps claims to a role and clusters.
 
-use muster_state::record::{AccessRule, IssuerSpec, UserRole, UserScope};
-use serde_json::Value;
+use muster_state::{
+    Digest,
+    record::{AccessRule, IssuerSpec, UserRole, UserScope},
+};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 
 use super::token::values;
 
@@ -31,7 +35,21 @@ pub(super) fn validate(spec: &IssuerSpec, rule: &AccessRule) -> Result<(), Strin
                 .to_owned(),
         );
     }
+    if spec.client_id.is_none() && has(&"repository_id") && !has(&"event_name") {
+        return Err("a rule for GitHub also needs event_name, such as `event_name: push`, because outsiders can \
+                    trigger events such as pull_request_target on a protected branch"
+            .to_owned());
+    }
     Ok(())
+}
+
+/// The access that the rules give a token.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Access {
+    pub(super) role: UserRole,
+    pub(super) scope: UserScope,
+    /// The SHA-256 of the claims of the rule that has decided the role.
+    pub(super) rule: Digest,
 }
 
 /// Returns the access for `claims`, or `None` if no rule matches. A rule is void once none of its clusters `exists`.
@@ -39,17 +57,15 @@ pub(super) fn access(
     spec: &IssuerSpec,
     claims: &Value,
     exists: impl Fn(&muster_state::ClusterId) -> bool,
-) -> Option<(UserRole, UserScope)> {
+) -> Option<Access> {
     let grants = |rule: &&AccessRule| rule.scope.is_fleet() || rule.scope.clusters().any(&exists);
     let mut matching = spec.rules.iter().filter(grants).filter(|rule| matches(spec, rule, claims));
     let first = matching.next()?;
     let scopes: Vec<_> =
         matching.filter(|rule| rule.role >= first.role).chain([first]).map(|rule| &rule.scope).collect();
     let clusters = scopes.iter().flat_map(|scope| scope.clusters()).cloned().collect();
-    Some((
-        first.role,
-        if scopes.iter().any(|it| it.is_fleet()) { UserScope::Fleet } else { UserScope::Clusters(clusters) },
-    ))
+    let scope = if scopes.iter().any(|it| it.is_fleet()) { UserScope::Fleet } else { UserScope::Clusters(clusters) };
+    Some(Access { role: first.role, scope, rule: Digest(Sha256::digest(json!(first.claims).to_string()).into()) })
 }
 
 fn matches(spec: &IssuerSpec, rule: &AccessRule, claims: &Value) -> bool {

@@ -90,8 +90,10 @@ fn rules_never_combine_the_role_of_one_with_the_clusters_of_a_weaker_one() {
         rule(json!({ "groups": "staff" }), UserRole::Viewer, UserScope::Fleet),
     ];
     let spec = IssuerSpec { client_id: Some("us".into()), rules, ..IssuerSpec::default() };
-    let access = |groups: Value| rules::access(&spec, &json!({ "groups": groups }), |_| true);
-    let after_deletion = rules::access(&spec, &json!({ "groups": ["a", "staff"] }), |_| false);
+    let access =
+        |groups: Value| rules::access(&spec, &json!({ "groups": groups }), |_| true).map(|it| (it.role, it.scope));
+    let after_deletion =
+        rules::access(&spec, &json!({ "groups": ["a", "staff"] }), |_| false).map(|it| (it.role, it.scope));
     assert_eq!(after_deletion, Some((UserRole::Viewer, UserScope::Fleet)));
     assert_eq!(access(json!(["staff", "b", "a"])), Some((UserRole::Admin, scope(&["a", "b"]))));
     assert_eq!(access(json!("staff")), Some((UserRole::Viewer, UserScope::Fleet)));
@@ -101,13 +103,15 @@ fn rules_never_combine_the_role_of_one_with_the_clusters_of_a_weaker_one() {
 }
 
 #[test]
-fn pipeline_needs_an_immutable_repository_id_and_a_protected_ref() {
-    let token = json!({ "sub": "repo:a/b", "repository": "a/b", "repository_id": 7, "ref_protected": true });
+fn pipeline_needs_an_immutable_repository_id_a_protected_ref_and_on_github_an_event() {
+    let token = json!({ "sub": "repo:a/b", "repository": "a/b", "repository_id": 7, "ref_protected": true, "event_name": "push" });
     for (claims, is_valid, matches) in [
-        (json!({ "repository_id": "7", "ref_protected": "true" }), true, true),
-        (json!({ "repository_id": "8", "ref_protected": "true" }), true, false),
+        (json!({ "repository_id": "7", "ref_protected": "true", "event_name": "push" }), true, true),
+        (json!({ "repository_id": "8", "ref_protected": "true", "event_name": "push" }), true, false),
+        (json!({ "repository_id": "7", "ref_protected": "true" }), false, true),
+        (json!({ "project_id": "7", "ref_protected": "true" }), true, false),
         (json!({ "sub": "repo:a/b" }), true, false),
-        (json!({ "repository_id": "7" }), false, true),
+        (json!({ "repository_id": "7", "event_name": "push" }), false, true),
         (json!({ "repository": "a/b", "ref_protected": "true" }), false, false),
     ] {
         let spec = IssuerSpec { rules: vec![rule(claims, UserRole::Admin, UserScope::Fleet)], ..IssuerSpec::default() };

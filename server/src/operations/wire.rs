@@ -22,7 +22,7 @@ use crate::{api::wire::time::timestamp, certificate_renewal, maintenance, restor
 const LISTED_WAITS_MAX: usize = 8;
 
 /// Renders operations, and plans each cluster's maintenance at most once for all of them.
-pub(super) struct Renderer<'a> {
+pub(crate) struct Renderer<'a> {
     state: &'a State,
     now_ms: u64,
     maintenance: BTreeMap<ClusterId, ClusterMaintenance>,
@@ -40,11 +40,11 @@ fn outcome(outcome: Option<&Outcome>) -> (i32, String) {
 }
 
 impl<'a> Renderer<'a> {
-    pub(super) fn new(state: &'a State, now_ms: u64) -> Self {
+    pub(crate) fn new(state: &'a State, now_ms: u64) -> Self {
         Self { state, now_ms, maintenance: BTreeMap::new() }
     }
 
-    pub(super) fn render(&mut self, operation: &Operation) -> Option<Wire> {
+    pub(crate) fn render(&mut self, operation: &Operation) -> Option<Wire> {
         let cluster = self.state.clusters.get(&operation.cluster)?;
         let mut wire = Wire {
             id: operation.id(),
@@ -169,7 +169,9 @@ impl<'a> Renderer<'a> {
     fn machines(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         let mut tasks: Vec<_> =
             operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work }).collect();
-        tasks.sort_by_key(|task| task.step() == Some(PowerStep::AwaitSlot));
+        tasks.sort_by_key(|task| {
+            (matches!(task.step(), Some(PowerStep::AwaitSlot | PowerStep::AwaitTurn)), task.is_pending_cut())
+        });
         let status = |task: Task<'_>| Some(format!("{}: {}", task.name, self.state.power_status(task, self.now_ms)?));
         wire.waits = tasks.into_iter().take(LISTED_WAITS_MAX).filter_map(status).collect();
     }

@@ -33,6 +33,7 @@ use crate::{
     },
     clusters::wire::parse_node_name,
     context::{OperationError, Server, sealed_secret::Secret},
+    kubernetes::etcd,
     maintenance::wire::parse_drain_options,
     store::ProposeError,
 };
@@ -160,7 +161,11 @@ pub(crate) async fn power_state(server: &Server, request: Request<BmcRequest>) -
     let (cluster, name) = parse_target(server, &body.cluster, &body.name)?;
     let bmc = server.store.read(|state| state.clusters.get(&cluster)?.bmc(&name).cloned());
     let bmc = bmc.ok_or_else(|| OperationError::NotFound(format!("{name} has no BMC; see `muster node bmc bind`")))?;
-    let read = async { Redfish::of(server, &cluster, &name, &bmc)?.system(&name, &bmc).await };
+    let suspension = server.store.read(|state| state.clusters.get(&cluster)?.why_bmc_is_suspended(&name));
+    let read = async {
+        suspension.map_or(Ok(()), |why| Err(BmcError::Permanent(why.to_string())))?;
+        Redfish::of(server, &cluster, &name, &bmc)?.system(&name, &bmc).await
+    };
     let (state, problem) = match Box::pin(ask(read)).await {
         Ok(system) => match system.power_state() {
             Some(PowerState::On) => ("On", String::new()),
@@ -184,6 +189,7 @@ pub(crate) async fn request(server: &Server, request: Request<PowerRequest>) -> 
         names: body.names.iter().map(|name| parse_node_name("names", name)).collect::<Result<_, _>>()?,
         action: body.action().as_str_name().parse().map_err(|_| OperationError::invalid("action", "is required"))?,
         now: body.now,
+        allows_quorum_loss: body.allow_quorum_loss,
         network_boot: body.network_boot,
         trusts_boot_network: body.trust_boot_network,
         batch_size: if body.batch_size == 0 { BATCH_SIZE } else { body.batch_size },
@@ -194,13 +200,26 @@ pub(crate) async fn request(server: &Server, request: Request<PowerRequest>) -> 
         let names = stream::iter(command.names.clone()).map(Ok);
         names.try_for_each_concurrent(READS_MAX, |name| check_bmc(server, &command.cluster, name)).await?;
     }
+    let asks_etcd = |state: &State| {
+        let cluster = state.clusters.get(&command.cluster);
+        cluster.is_some_and(|cluster| command.names.iter().any(|name| state.may_hold_quorum(cluster, name)))
+    };
+    let cuts_power = matches!(command.action, PowerAction::Off | PowerAction::Cycle | PowerAction::Fence);
+    if cuts_power && !command.allows_quorum_loss && server.store.read(asks_etcd) {
+        // The state's member list may be several seconds old.
+        Box::pin(etcd::refresh(server, &command.cluster)).await?;
+    }
     server.store.propose_for(request.clone(), command).await?;
     Ok(crate::operations::api::response(server, &request))
 }
 
 /// Checks that the machine's BMC, if it has one, responds and still has its certificate, password and system.
 async fn check_bmc(server: &Server, cluster: &ClusterId, name: NodeName) -> Result<(), OperationError> {
-    let Some(bmc) = server.store.read(|state| state.clusters.get(cluster)?.bmc(&name).cloned()) else { return Ok(()) };
+    let usable = |state: &State| {
+        let cluster = state.clusters.get(cluster).filter(|it| it.why_bmc_is_suspended(&name).is_none())?;
+        cluster.bmc(&name).cloned()
+    };
+    let Some(bmc) = server.store.read(usable) else { return Ok(()) };
     server.require_voter()?;
     let read = async { Redfish::of(server, cluster, &name, &bmc)?.system(&name, &bmc).await };
     Box::pin(ask(read)).await.map(drop).map_err(|error| OperationError::FailedPrecondition(format!("{name}: {error}")))

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::future::BoxFuture;
 use muster_state::{
     ClusterId, NodeName, State,
     command::{AdvancePower, PowerEvent},
@@ -30,7 +31,7 @@ use super::{
 };
 use crate::{
     context::Server,
-    store::{ClusterQueue, DueClusters},
+    store::{ClusterQueue, DueClusters, ProposeError},
 };
 
 /// The interval at which all clusters are searched for work that time has made due.
@@ -48,6 +49,9 @@ const REFUSAL_DELAY: Duration = Duration::from_secs(300);
 /// The maximum number of machines whose steps run at once.
 const MACHINES_MAX: usize = 64;
 
+/// Queries a cluster's etcd, and records its members. The etcd client is in a higher layer.
+pub type RefreshEtcd = for<'a> fn(&'a Server, &'a ClusterId) -> BoxFuture<'a, Result<(), ProposeError>>;
+
 /// The work on one BMC. When it changes, its task is replaced.
 #[derive(Clone, PartialEq, Eq)]
 struct Assignment {
@@ -59,11 +63,11 @@ struct Assignment {
 }
 
 /// Runs the work on BMCs whenever this server is the Raft leader.
-pub async fn run(server: Server) {
-    server.store.while_leading(|store| run_term(Server { store, ..server.clone() })).await;
+pub async fn run(server: Server, refresh_etcd: RefreshEtcd) {
+    server.store.while_leading(|store| run_term(Server { store, ..server.clone() }, refresh_etcd)).await;
 }
 
-async fn run_term(server: Server) {
+async fn run_term(server: Server, refresh_etcd: RefreshEtcd) {
     let (mut queue, slots) =
         (ClusterQueue::new(&server.store, RESYNC_INTERVAL), Arc::new(Semaphore::new(MACHINES_MAX)));
     let (mut tasks, mut running) =
@@ -89,7 +93,7 @@ async fn run_term(server: Server) {
             });
             wanted.retain(|name, _| !running.contains_key(&(id.clone(), name.clone())));
             for (name, assignment) in wanted {
-                let task = tasks.spawn(work(server.clone(), assignment.clone(), slots.clone()));
+                let task = tasks.spawn(work(server.clone(), assignment.clone(), slots.clone(), refresh_etcd));
                 running.insert((id.clone(), name), (assignment, task));
             }
         }
@@ -114,8 +118,8 @@ fn assignments(state: &State, cluster: &Cluster, now_ms: u64) -> BTreeMap<NodeNa
     fenced.chain(steps).filter_map(assign).collect()
 }
 
-async fn work(server: Server, assignment: Assignment, slots: Arc<Semaphore>) {
-    let worker = Worker { server: &server, assignment: &assignment };
+async fn work(server: Server, assignment: Assignment, slots: Arc<Semaphore>, refresh_etcd: RefreshEtcd) {
+    let worker = Worker { server: &server, assignment: &assignment, refresh_etcd };
     match assignment.step {
         Some((_, step)) => {
             let _slot = slots.acquire().await;
@@ -130,6 +134,7 @@ async fn work(server: Server, assignment: Assignment, slots: Arc<Semaphore>) {
 struct Worker<'a> {
     server: &'a Server,
     assignment: &'a Assignment,
+    refresh_etcd: RefreshEtcd,
 }
 
 impl Worker<'_> {
@@ -230,6 +235,7 @@ impl Worker<'_> {
     }
 
     async fn send(&self, client: &Redfish<'_>, request: Mutation) -> Result<Response, BmcError> {
+        Box::pin(self.ask_etcd()).await?;
         let connection = client.open().await?;
         self.report(PowerEvent::Send).await?;
         let send_by = SendBy::after(SEND_WINDOW);
@@ -243,6 +249,20 @@ impl Worker<'_> {
             drop(self.report(PowerEvent::Answered).await);
         }
         Ok(response)
+    }
+
+    /// Records etcd's members now, if the commit of the next request depends on them.
+    async fn ask_etcd(&self) -> Result<(), BmcError> {
+        let Assignment { cluster, name, .. } = self.assignment;
+        let depends = |state: &State| {
+            state.power_task(cluster, name).is_some_and(|task| {
+                task.is_pending_cut() && !task.work.allows_quorum_loss && state.may_hold_quorum(task.cluster, name)
+            })
+        };
+        if !self.server.store.read(depends) {
+            return Ok(());
+        }
+        (self.refresh_etcd)(self.server, cluster).await.map_err(|error| BmcError::Transient(error.to_string()))
     }
 
     /// Confirms with a quorum that this server still leads, and that the committed request is still wanted.

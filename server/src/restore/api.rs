@@ -6,7 +6,7 @@ use std::time::Duration;
 use muster_proto::admin::v1::{RestoreClusterRequest, RestorePlan, restore_cluster_request::Machine};
 use muster_state::{
     ClusterId, Request as StateRequest, State,
-    command::{RestoreCluster, RestoreMachine},
+    command::{NewKeys, RestoreCluster, RestoreMachine},
     record::{Cluster, EtcdView, Node},
 };
 use tokio::time::{Instant, timeout_at};
@@ -19,9 +19,11 @@ use crate::api::admin::{
     stream::{self, ResponseStream},
 };
 use crate::{
+    ca_rotation,
     clusters::wire::parse_node_name,
     context::{OperationError, Server},
     etcd_backup,
+    kubernetes::certificates::next_key,
     nodes::wire::parse_fingerprint,
     store::ProposeError,
 };
@@ -59,14 +61,26 @@ async fn run(
         let cluster = state.cluster(&id)?;
         let unreachable =
             unreachable.iter().filter(|it| !state.is_fenced(cluster, it)).map(ToString::to_string).collect();
-        Ok(super::wire::plan(&after, after.cluster(&id)?, &snapshot, unreachable))
+        let mut plan = super::wire::plan(&after, after.cluster(&id)?, &snapshot, unreachable);
+        // The restore removes the records of lost control planes, whose claims count too.
+        plan.warnings.splice(..0, state.claim_warnings(cluster).iter().map(ToString::to_string));
+        plan.replaces_keys = body.replace_keys || command.should_replace_keys(state, cluster);
+        Ok(plan)
     });
     let plan = plan.map_err(ProposeError::Refused)?;
     if body.dry_run {
         return Ok(plan);
     }
-    server.store.propose_for(request.clone(), command).await?;
+    let new_keys = if body.replace_keys { Some(Box::pin(generate_keys(server, &id)).await?) } else { None };
+    server.store.propose_for(request.clone(), RestoreCluster { new_keys, ..command }).await?;
     Ok(RestorePlan { operations: crate::operations::api::requested(server, &request), ..plan })
+}
+
+async fn generate_keys(server: &Server, id: &ClusterId) -> Result<NewKeys, OperationError> {
+    let cluster = Box::new(server.cluster(id)?);
+    let algorithm = cluster.spec.key_algorithm.unwrap_or_default();
+    let pairs = ca_rotation::keys::generate(server, &cluster, &cluster.rotatable_keys(), algorithm).await?;
+    Ok(NewKeys { pairs, certificate_key: next_key(server, id)?.certificate_key })
 }
 
 /// Waits until no control plane's agent is replacing itself, because the plan would take its machine for a lost one.
@@ -91,6 +105,7 @@ fn parse(state: &State, body: &RestoreClusterRequest) -> Result<RestoreCluster, 
         snapshot: running.filter(|_| body.snapshot == 0).map_or(body.snapshot, |running| running.target.snapshot),
         machines: body.machines.iter().map(|machine| parse_machine(state, machine)).collect::<Result<_, _>>()?,
         powered_off: powered_off.collect::<Result<_, _>>()?,
+        new_keys: None,
     };
     // Once the restored API accepts writes, another restore must not default to the same snapshot.
     if cluster.is_restoring() || running.is_some_and(|running| command.continues(state, cluster, running)) {

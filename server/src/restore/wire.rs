@@ -48,6 +48,7 @@ pub(super) fn plan(state: &State, cluster: &Cluster, snapshot: &Snapshot, unreac
     };
     RestorePlan {
         operations: Vec::new(),
+        replaces_keys: false,
         snapshot: Some(etcd_backup::wire::render(state, snapshot)),
         node_name: target.and_then(|id| state.nodes.get(id)).map(Node::label).unwrap_or_default(),
         stopped: sorted(&mut state.old_control_planes(cluster)),

@@ -119,6 +119,8 @@ pub const CONTROL_PLANE_CERTIFICATE_EXPIRY: &str = "muster_control_plane_certifi
 pub const CONTROL_PLANES_DUE: &str = "muster_control_planes_due_for_renewal";
 /// Number of authentication failures, by reason.
 pub const AUTHENTICATION_FAILURES: &str = "muster_authentication_failures_total";
+/// Number of connections and calls that were refused at a client's limit, by limit.
+pub const LIMIT_REFUSALS: &str = "muster_limit_refusals_total";
 /// Number of events by type and reason.
 pub const EVENTS: &str = "muster_events_total";
 /// Round-trip time of requests to other servers.
@@ -230,6 +232,7 @@ pub fn describe() {
         (STORAGE_SYNCS, "Fsyncs of the Raft log."),
         (JOINS, "Finished node joins by role and result."),
         (AUTHENTICATION_FAILURES, "Authentication failures by reason."),
+        (LIMIT_REFUSALS, "Connections and calls refused because a user or node has reached a limit, by limit."),
         (EVENTS, "Events by type and reason."),
         (PEER_FAILURES, "Failed requests to other servers by reason."),
         (PEER_BYTES, "Bytes of requests to other servers and their responses."),
@@ -261,6 +264,9 @@ fn build_info() {
 fn start_counters() {
     for reason in AuthenticationFailure::VARIANTS {
         counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(0);
+    }
+    for limit in Limit::VARIANTS {
+        counter!(LIMIT_REFUSALS, "limit" => <&str>::from(limit)).increment(0);
     }
     for result in Proposal::VARIANTS {
         counter!(RAFT_PROPOSALS, "result" => <&str>::from(result)).increment(0);
@@ -392,6 +398,29 @@ pub fn simulator_cpu<T>(work: impl FnOnce() -> T) -> T {
 /// Records an authentication failure.
 pub fn authentication_failed(reason: AuthenticationFailure) {
     counter!(AUTHENTICATION_FAILURES, "reason" => <&str>::from(reason)).increment(1);
+}
+
+/// A limit on what one user or node may use of a server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "lowercase")]
+pub enum Limit {
+    /// Open connections.
+    Connections,
+    /// Open calls, including those that wait.
+    Calls,
+    /// Open watches and other streams.
+    Streams,
+    /// Bytes of requests and unsent responses.
+    Bytes,
+    /// The rate of changes and dry runs.
+    Changes,
+    /// The rate of certificate requests.
+    Certificates,
+}
+
+/// Records that a connection or call was refused at `limit`.
+pub fn limit_reached(limit: Limit) {
+    counter!(LIMIT_REFUSALS, "limit" => <&str>::from(limit)).increment(1);
 }
 
 pub(super) fn role_label(role: Option<Role>) -> &'static str {

@@ -6,27 +6,25 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::future::join_all;
 use muster_proto::admin::v1::{
-    AddUserRequest, CreateDashboardLinkRequest, DashboardLink, Grant as WireGrant, ListUsersRequest, LiveCertificate,
-    RenewUserRequest, RevokeUserRequest, SignOutRequest, User as WireUser, UserCertificate, UserList,
-    UserRole as WireRole,
+    AddUserRequest, CreateDashboardLinkRequest, DashboardLink, ListUsersRequest, LiveCertificate, RenewUserRequest,
+    RevokeUserRequest, SignOutRequest, User as WireUser, UserCertificate, UserList, UserRole as WireRole,
 };
 use muster_secrets::pki::IssuedCertificate;
 use muster_state::{
     ClusterId, Refusal, State,
     command::{RevokeUser, SignOut},
     record::{User, UserRole, UserScope},
-    users::grants::Grant,
 };
 use tonic::{Request, Response};
 
-use super::{certificate, cluster_certificate::wait_for_bindings, lockout_check};
+use super::{certificate, cluster_certificate::wait_for_bindings, lockout_check, wire};
 use crate::api::admin::{
     RpcResult,
     call::{read_mutation, read_request},
     page::ListRequest as _,
     resolve,
 };
-use crate::api::{admin::call, status::refusal_status};
+use crate::api::status::refusal_status;
 use crate::{
     api::{caller, wire::time::timestamp},
     context::{OperationError, Server},
@@ -44,7 +42,7 @@ pub(crate) fn list(server: &Server, request: Request<ListUsersRequest>) -> RpcRe
         (page.into_iter().map(|(name, known)| render_user(state, name, known)).collect::<Vec<_>>(), token)
     });
     if let Some(selected) = items.iter_mut().find(|user| user.name == grants_of) {
-        selected.grants = grants(server, &grants_of, &caller_name);
+        selected.grants = wire::grants_of_user(server, &grants_of, &caller_name);
         selected.cluster_certificates = live_certificates(server, &grants_of);
     }
     Ok(Response::new(UserList { items, next_page_token }))
@@ -81,7 +79,6 @@ pub(crate) fn scope_of(server: &Server, field: &'static str, clusters: &[String]
 
 pub(crate) async fn renew(server: &Server, request: Request<RenewUserRequest>) -> RpcResult<UserCertificate> {
     let name = caller::user(&request)?.name;
-    call::limit_rate(server, &request)?;
     let (request, RenewUserRequest { request_id: _, csr_der }) = read_mutation(server, request)?;
     Ok(certificate(certificate::renew(server, request, name, &csr_der).await?))
 }
@@ -89,17 +86,18 @@ pub(crate) async fn renew(server: &Server, request: Request<RenewUserRequest>) -
 pub(crate) async fn revoke(server: &Server, request: Request<RevokeUserRequest>) -> RpcResult<WireUser> {
     let caller_name = caller::user(&request)?.name;
     let (request, RevokeUserRequest { request_id: _, name, with_grants, force }) = read_mutation(server, request)?;
-    if !force {
-        server.store.read(|state| lockout_check::check(state, &caller_name, &name))?;
-    }
     let command = RevokeUser { name: name.clone(), with_all_but: with_grants.then(|| caller_name.clone()) };
+    if !force {
+        server.store.read(|state| lockout_check::check_revocation(state, &caller_name, &command))?;
+    }
     server.store.propose_for(request, command).await?;
     // A caller who has revoked themselves is about to lose the connection.
     if server.store.read(|state| state.principal_of(&name) != state.principal_of(&caller_name)) {
         wait_until_unbound(server, &name).await;
     }
     let found = server.store.read(|state| state.users.get(&name).map(|known| render_user(state, &name, known)));
-    let (grants, cluster_certificates) = (grants(server, &name, &caller_name), live_certificates(server, &name));
+    let (grants, cluster_certificates) =
+        (wire::grants_of_user(server, &name, &caller_name), live_certificates(server, &name));
     let found = found.map(|found| WireUser { grants, cluster_certificates, ..found });
     found.map(Response::new).ok_or_else(|| refusal_status(&Refusal::not_found("user", name)))
 }
@@ -164,11 +162,6 @@ pub(crate) fn render_user(state: &State, name: &str, known: &User) -> WireUser {
     }
 }
 
-fn grants(server: &Server, name: &str, caller_name: &str) -> Vec<WireGrant> {
-    let now_ms = server.store.now_ms();
-    server.store.read(|state| state.grants_of(name, caller_name, now_ms)).into_iter().map(render_grant).collect()
-}
-
 fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
     let now_ms = server.store.clock_ms();
     server.store.read(|state| {
@@ -181,25 +174,6 @@ fn live_certificates(server: &Server, name: &str) -> Vec<LiveCertificate> {
         });
         live.collect()
     })
-}
-
-fn render_grant((grant, created_by): (Grant, String)) -> WireGrant {
-    let revocable = !matches!(grant, Grant::Server(_) | Grant::Backups(_));
-    let (kind, id, next) = match grant {
-        Grant::User(name) => ("user", name.clone(), format!("muster user revoke {name}")),
-        Grant::Token(id) => ("token", id.to_string(), format!("muster token revoke {id}")),
-        Grant::ServerToken(id) => ("server-token", id.to_string(), format!("muster token revoke {id}")),
-        Grant::JoinLine(id) => ("join-line", id.to_string(), format!("muster token revoke {id}")),
-        Grant::Server(id) => {
-            ("server", id.to_string(), format!("check who owns the host: muster describe server {id}"))
-        }
-        Grant::Backups(count) => (
-            "backups",
-            count.to_string(),
-            "backups contain all keys: run muster ca rotate and replace the clusters' CAs".into(),
-        ),
-    };
-    WireGrant { kind: kind.into(), id, created_by, next, revocable }
 }
 
 pub(crate) const fn wire_role(role: UserRole) -> WireRole {

@@ -1,6 +1,6 @@
 //! Prevents users from accidentally locking themselves out.
 
-use muster_state::State;
+use muster_state::{State, command::RevokeUser};
 
 use crate::context::OperationError;
 
@@ -18,4 +18,12 @@ pub fn check(state: &State, caller: &str, revoked: &str) -> Result<(), Operation
          voter's host, or one that you create with `muster user add NAME --role admin --to FOLDER` and \
          `muster context add NAME FOLDER`; --force overrides this check"
     )))
+}
+
+/// Rejects a revocation that ends the caller's own access, also through the caller's issuer.
+///
+/// # Errors
+/// See [`check`].
+pub fn check_revocation(state: &State, caller: &str, command: &RevokeUser) -> Result<(), OperationError> {
+    check(state, caller, if command.signs_out(state, caller) { caller } else { &command.name })
 }

@@ -76,6 +76,7 @@ impl Action {
             Command::RecordLostEntries(it) => msg::lost_log_position(&node(&it.node)),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
+            Command::RebindNode(it) => msg::with_key(&node(&it.node), &it.key),
             Command::AdoptNode(it) => node(&it.node),
             Command::WipeDisk(it) => it.describe(&node(&it.node)),
             Command::SetBmc(it) => msg::bmc_of_node(&it.name, &cluster(&it.cluster), &it.describe()),
@@ -124,14 +125,14 @@ impl Action {
             Command::AcceptEtcdData(it) => msg::cluster(&cluster(&it.cluster)),
             Command::PinSnapshot(it) if it.pinned => msg::snapshot_pin(&it.number, &cluster(&it.cluster)),
             Command::PinSnapshot(it) => msg::snapshot_unpin(&it.number, &cluster(&it.cluster)),
-            Command::RestoreCluster(it) => msg::restore_from_snapshot(&it.snapshot, &cluster(&it.cluster)),
+            Command::RestoreCluster(it) => it.describe(&cluster(&it.cluster)),
             Command::AddUser(it) => {
                 by = it.server.map_or(by, |server| msg::server(&server));
                 it.describe(state)
             }
             Command::RevokeUser(it) => it.describe(state),
             Command::RenewUser(it) => msg::user(&it.name),
-            Command::SetIssuer(it) => it.describe(state),
+            Command::SetIssuer(it) => it.describe(),
             Command::DeleteIssuer(it) => msg::issuer(&it.name),
             Command::SignIn(it) => {
                 by = it.record.identity.describe();

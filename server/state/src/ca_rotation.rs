@@ -8,16 +8,18 @@ pub(crate) mod commands;
 pub(crate) mod messages;
 pub mod record;
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use muster_cluster::{JobArgument, JobKinds, ca_rotation::SigningKey};
 
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State,
+    ClusterId, NodeId, Reason, Refusal, State, TokenId,
     disruption::{Override, control_planes::why_unable},
     maintenance::{commands::advance_maintenance::require, record::Cycle},
     message::{Message, msg},
     record::{CaCertificate, Cluster, Job, JobInput, JobKind, JobState, Node},
 };
-use record::{RotationOptions, RotationPass};
+use record::{KeyPair, Rotation, RotationOptions, RotationPass, Slots};
 
 /// The jobs of a rotation, in the order in which a node needs them.
 const JOBS: [JobKind; 2] = [JobKind::UpdateControlPlanePki, JobKind::UpdateKubeletPki];
@@ -90,6 +92,66 @@ impl Cluster {
         }
     }
 
+    /// Returns the keys that Muster can rotate.
+    pub fn rotatable_keys(&self) -> BTreeSet<SigningKey> {
+        SigningKey::ALL.iter().copied().filter(|key| self.why_not_rotatable(*key).is_none()).collect()
+    }
+
+    /// Records a rotation to the keys `new`, before its first `pass`. `wall_ms` is in Unix milliseconds.
+    pub(crate) fn begin_rotation(
+        &mut self,
+        new: BTreeMap<SigningKey, KeyPair>,
+        cross_signed: String,
+        pass: RotationPass,
+        wall_ms: u64,
+    ) {
+        self.pki.rotated.extend(new.keys());
+        let keys =
+            new.into_iter().filter_map(|(key, standby)| Some((key, Slots { active: self.trusted(key)?, standby })));
+        self.pki.rotation =
+            Some(Rotation { pass, is_verified: false, is_undone: false, keys: keys.collect(), cross_signed });
+        // The imported kubeconfig would stop working, so the leader changes to certificates of its own.
+        let ends_kubeconfig = self.is_rotating(SigningKey::Cluster) || self.is_rotating(SigningKey::ServiceAccount);
+        if ends_kubeconfig && self.issues_certificates() && self.credentials.take().is_some() {
+            self.rbac_installed = false;
+        }
+        if self.is_rotating(SigningKey::Cluster) {
+            self.pki.tokens_from_ms = wall_ms;
+        }
+    }
+
+    /// Gives the record the keys of `pass`, under a revision of at least `now_ms`.
+    pub(crate) fn enter_rotation_pass(&mut self, pass: RotationPass, now_ms: u64) {
+        self.arrange_keys(pass);
+        // A kubelet that restarts requests new tokens for its Pods.
+        let signs_tokens = matches!(pass, RotationPass::Reissue | RotationPass::Replace);
+        let restarts_kubelets =
+            self.is_rotating(SigningKey::Cluster) || (signs_tokens && self.is_rotating(SigningKey::ServiceAccount));
+        let is_replaced = |key: &SigningKey| self.is_rotating(*key) || self.why_not_rotatable(*key).is_some();
+        let replaces_all = pass == RotationPass::Replace && SigningKey::ALL.iter().all(is_replaced);
+        self.end_certificate_upload();
+        let pki = &mut self.pki;
+        let Some(rotation) = &mut pki.rotation else { return };
+        (rotation.pass, rotation.is_verified) = (pass, false);
+        pki.revisions.control_plane = now_ms.max(pki.revisions.control_plane.max(self.created_ms) + 1);
+        if restarts_kubelets {
+            pki.revisions.kubelet = pki.revisions.control_plane;
+        }
+        if pass == RotationPass::Replace {
+            pki.compromised = pki.revisions.control_plane;
+            pki.exposed_by.take_if(|_| replaces_all);
+        }
+        if pass.is_final() {
+            pki.retired.extend(rotation.keys.values().flat_map(|slots| slots.standby.public.pins.clone()));
+            pki.retired.drain(..pki.retired.len().saturating_sub(RETIRED_MAX));
+        }
+    }
+
+    /// Has the leader delete `kubeadm-certs`, if it has uploaded that Secret.
+    pub(crate) fn end_certificate_upload(&mut self) {
+        self.certificates_ending |= std::mem::take(&mut self.certificates_uploaded_ms) != 0;
+    }
+
     /// Checks whether a joined node has yet to load the keys that the job `kind` delivers.
     pub fn lacks_keys(&self, node: &Node, kind: JobKind) -> bool {
         let (wanted, Some(report)) = (self.pki.revisions, &node.preflight) else { return false };
@@ -122,12 +184,6 @@ impl Cluster {
 }
 
 impl Node {
-    /// Returns the overrides with which the node catches up on a pass. It may be cut off until it has the keys,
-    /// and its own maintenance cannot end then.
-    pub(crate) fn catch_up_overrides(&self) -> &'static [Override] {
-        if self.is_down_in_maintenance() { &[Override::Repair, Override::Blocking] } else { &[Override::Repair] }
-    }
-
     fn failed_job(&self, kind: JobKind) -> Option<&Job> {
         self.jobs.iter().rfind(|job| job.kind == kind).filter(|job| job.state == JobState::Failed)
     }
@@ -141,44 +197,24 @@ impl Job {
 }
 
 impl State {
-    /// Returns the advice for a cluster whose nodes have later keys than its record, which then comes from
-    /// an old backup. Revisions from before an import do not count.
-    pub fn why_keys_are_stale(&self, cluster: &Cluster) -> Option<Message> {
-        let known = cluster.pki.revisions.control_plane.max(cluster.created_ms);
-        // A worker is less trusted, so it counts only if no control plane can be asked.
-        let asks_workers =
-            !self.control_planes(&cluster.id).any(|it| it.has_joined() && it.attached.is_some() && it.locked.is_none());
-        let is_ahead = |node: &&Node| {
-            let revision = node.preflight.as_ref().map_or(0, |it| it.control_plane_pki.max(it.kubelet_pki));
-            revision > known && node.locked.is_none() && node.has_joined() && (asks_workers || node.is_control_plane())
-        };
-        self.nodes_of(&cluster.id).find(is_ahead).map(|node| msg::keys_older_than_cluster(&node.label()))
-    }
-
     /// Begins `pass` of the cluster's rotation.
     fn enter_rotation_pass(&mut self, id: &ClusterId, pass: RotationPass) {
         let Some(cluster) = self.clusters.get_mut(id) else { return };
-        cluster.arrange_keys(pass);
-        // A kubelet that restarts requests new tokens for its Pods.
-        let signs_tokens = matches!(pass, RotationPass::Reissue | RotationPass::Replace);
-        let restarts_kubelets = cluster.is_rotating(SigningKey::Cluster)
-            || (signs_tokens && cluster.is_rotating(SigningKey::ServiceAccount));
-        cluster.certificates_ending |= std::mem::take(&mut cluster.certificates_uploaded_ms) != 0;
-        let pki = &mut cluster.pki;
-        let Some(rotation) = &mut pki.rotation else { return };
-        (rotation.pass, rotation.is_verified) = (pass, false);
-        pki.revisions.control_plane = self.now_ms.max(pki.revisions.control_plane.max(cluster.created_ms) + 1);
-        if restarts_kubelets {
-            pki.revisions.kubelet = pki.revisions.control_plane;
-        }
-        if pass.is_final() {
-            pki.retired.extend(rotation.keys.values().flat_map(|slots| slots.standby.public.pins.clone()));
-            pki.retired.drain(..pki.retired.len().saturating_sub(RETIRED_MAX));
-        }
+        cluster.enter_rotation_pass(pass, self.now_ms);
+        let Some(rotation) = &cluster.pki.rotation else { return };
         let text = msg::rotation_pass_started(&pass, &Message::list(rotation.keys.keys()));
         self.event(pass == RotationPass::Replace, Reason::RolloutAdvanced, text, Some(id.clone()), None);
         self.request_backup();
         self.touch_cluster(id);
+    }
+
+    /// Revokes the bootstrap tokens that a rotation which begins with `pass` makes useless or unsafe.
+    pub(crate) fn revoke_tokens_for_rotation(&mut self, id: &ClusterId, pass: RotationPass) {
+        // Join commands hold the old pin or certificate key. A running join keeps its token, unless that may be stolen.
+        let ended =
+            self.bootstrap_tokens_of(id).filter(|it| it.purpose.node().is_none() || pass == RotationPass::Replace);
+        let ended: Vec<TokenId> = ended.map(|token| token.id.clone()).collect();
+        ended.iter().for_each(|token| self.revoke_bootstrap_token(token));
     }
 
     /// Ends the rotation's current pass. Returns `true` if the rollout continues with the next one.
@@ -208,6 +244,7 @@ impl State {
         let is_settled =
             cluster.rolling_rotation().is_none() && cluster.pki.rotation.as_ref().is_none_or(|it| it.is_verified);
         let is_free = why_unable(node, kind).is_none()
+            && self.why_secrets_are_withheld(node).is_none()
             && node.maintenance.removal.is_none()
             && !node.open_jobs().any(|job| job.kind.updates_pki())
             && node.failed_job(kind).is_none_or(|job| now_ms >= job.retry_at_ms());
@@ -231,7 +268,7 @@ impl State {
             (JobInput::Maintenance(JobArgument::None), rollout.overrides())
         } else {
             require(self.missed_keys_job(node, self.now_ms) == Some(kind))?;
-            (JobInput::Task(JobArgument::None), node.catch_up_overrides())
+            (JobInput::Task(JobArgument::None), &[Override::Repair][..])
         };
         let (permit, failures) =
             (self.permit(id, kind, overrides)?, node.failed_job(kind).map_or(0, |job| job.failures));

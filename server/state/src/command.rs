@@ -2,11 +2,12 @@
 //! module, and listed here.
 //!
 //! A command performs all checks before it changes anything, so a rejected command has no effect.
-//! To add a command, re-export it here, list it in `commands!` with its effect on the state size,
-//! and add a golden encoding.
+//! To add a command, re-export it here, list it in `commands!` with its effect on the state size and
+//! the access that it grants, and add a golden encoding.
 
 use serde::{Deserialize, Serialize};
 
+use crate::users::grants::{Granted, GrantsAccess};
 use crate::{Digest, Refusal, State, limits, message::msg, size_limit::Effect, state::Context};
 
 pub(crate) mod sweep;
@@ -93,8 +94,26 @@ impl TypedCommand for Command {
     }
 }
 
+/// Expands a command's answer to the question whether it lets a user create access that outlasts the user.
+///
+/// - `Grants`: it does, and implements [`GrantsAccess`], so `user revoke` and `ca finish` list the result.
+/// - `GrantsUnlisted`: it does, but only the audit log shows the result. It admits a machine, hands a
+///   credential to one that is already entitled, or runs code of the user's choice.
+/// - `NoGrant`: it does not.
+macro_rules! granted {
+    (Grants, $command:ident) => {
+        Some(GrantsAccess::granted(&**$command))
+    };
+    (GrantsUnlisted, $command:ident) => {
+        None
+    };
+    (NoGrant, $command:ident) => {
+        None
+    };
+}
+
 macro_rules! commands {
-    ($($command:ident: $effect:ident -> $reply:ty),* $(,)?) => {
+    ($($command:ident: $effect:ident, $access:ident -> $reply:ty),* $(,)?) => {
         /// A state machine command. Variant and field names are part of the stored format: add new
         /// ones, but never rename them. Variants are boxed because the largest is about 1 KiB and
         /// commands are moved often.
@@ -128,6 +147,11 @@ macro_rules! commands {
                 match self { $(Self::$command(_) => Effect::$effect),* }
             }
 
+            /// Returns the lasting access that the command grants if it succeeds.
+            pub(crate) fn granted(&self) -> Option<Granted> {
+                match self { $(Self::$command(_command) => granted!($access, _command)),* }
+            }
+
             pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<Reply, Refusal> {
                 match self { $(Self::$command(command) => TypedCommand::apply(*command, state, context).map(Reply::$command)),* }
             }
@@ -151,133 +175,134 @@ macro_rules! commands {
 }
 
 commands! {
-    CreateFleet: Spares -> (),
-    CreateCluster: Adds -> crate::ClusterId,
-    UpdateCluster: Adds -> u64,
-    CreateEnrolmentToken: Adds -> (),
-    RevokeToken: Spares -> (),
-    RenewEnrolmentToken: Changes -> u64,
-    Enrol: Adds -> Enrolled,
-    IssueCertificate: Changes -> crate::record::Certificate,
-    RenewIdentity: Changes -> u64,
-    ApproveNode: Changes -> (),
-    DenyNode: Spares -> (),
-    RetryNode: Changes -> (),
-    RemoveNode: Spares -> (),
-    StartRemoval: Spares -> (),
-    RecordNodeDeletion: Spares -> (),
-    LockNode: Spares -> (),
-    UnlockNode: Changes -> (),
-    RecordHello: Changes -> (),
-    RecordDisconnection: Spares -> (),
-    EvaluatePreflight: Changes -> (),
-    Instruct: Changes -> u32,
-    GrantLock: Changes -> (),
-    MintBootstrapToken: Changes -> (),
-    Release: Changes -> (),
-    ReleaseJoinCommand: Changes -> (),
-    ReleaseBackup: Spares -> (),
-    RecordBackupSchedule: Spares -> (),
-    RequestBackup: Spares -> u64,
-    BeginBackup: Spares -> u64,
-    RecordBackup: Spares -> (),
-    AddUser: Spares -> (),
-    RevokeUser: Spares -> (),
-    RenewUser: Spares -> (),
-    SetIssuer: Spares -> (),
-    DeleteIssuer: Spares -> (),
-    SignIn: Changes -> (),
-    RefuseSignIn: Spares -> (),
-    SignOut: Spares -> (),
-    Report: Changes -> (),
-    SubmitJob: Changes -> u64,
-    CancelJob: Spares -> (),
-    CancelOperation: Spares -> (),
-    RetryOperation: Changes -> (),
-    RenewCertificates: Changes -> (),
-    RecordLabels: Changes -> (),
-    RecordDriftCheck: Changes -> (),
-    RecordClusterVersion: Changes -> (),
-    StartRollout: Changes -> (),
-    ControlMaintenance: Spares -> (),
-    MaintainNodes: Changes -> (),
-    UpgradeAgents: Changes -> (),
-    AdvanceMaintenance: Changes -> (),
-    CheckUpdate: Changes -> (u64, u64),
-    CheckImages: Changes -> (u64, u64),
-    CheckVirtualIp: Changes -> (u64, u64),
-    ReplaceCertificateKey: Changes -> (),
-    ReleaseLock: Spares -> (),
-    RecordTokenMisuse: Spares -> (),
-    Sweep: Spares -> (),
-    CreateServerToken: Spares -> (),
-    RequestServer: Spares -> ServerRequested,
-    ApproveServer: Spares -> (),
-    IssueServerCertificate: Spares -> crate::record::Certificate,
-    PromoteServer: Spares -> (),
-    RemoveServer: Spares -> (),
-    RecordServer: Spares -> (),
-    RecordCopy: Spares -> (),
-    DistributeDataKeys: Spares -> (),
-    StartEpoch: Spares -> (),
-    CompareState: Spares -> (),
-    ResealSecrets: Spares -> u32,
-    EndEpoch: Spares -> (),
-    ReplaceDataKeyCopies: Spares -> (),
-    RecordApiAccess: Changes -> (),
-    ObserveNodes: Changes -> (),
-    DecideCsr: Changes -> crate::csr::CsrDecision,
-    AdvanceTokens: Changes -> (),
-    ObserveEtcd: Changes -> (),
-    DropEtcdLearner: Changes -> (),
-    RemoveEtcdMember: Changes -> (),
-    EndEtcdRemoval: Changes -> (),
-    CompareTokens: Changes -> (),
-    AdvanceCertsSecret: Changes -> (),
-    SetCredentials: Changes -> (),
-    SetAddons: Adds -> (),
-    RecordAddon: Changes -> (),
-    RecordApplied: Changes -> (),
-    RecordDrain: Changes -> (),
-    RecordHealth: Changes -> (),
-    RecordSettings: Changes -> (),
-    RecordPublication: Changes -> (),
-    RecordConfigMapDrift: Changes -> (),
-    RecordInspection: Changes -> (),
-    RecordKeyCheck: Changes -> (),
-    RecordAutomaticPlan: Changes -> (),
-    ReleaseClusterCertificate: Changes -> (),
-    DeleteCluster: Spares -> (),
-    RenewCaCertificates: Changes -> (),
-    RotateCa: Spares -> (),
-    FinishCaRotation: Spares -> (),
-    FinishServerUpgrade: Spares -> crate::version::Version,
-    RemovePendingNodes: Spares -> u32,
-    RecordRollback: Spares -> (),
-    BeginSnapshot: Changes -> (),
-    RecordSnapshot: Changes -> (),
-    RecordSnapshotCopies: Spares -> (),
-    ReleaseSnapshot: Spares -> (),
-    RestoreCluster: Spares -> (),
-    AdvanceRestore: Spares -> (),
-    AdoptNode: Changes -> (),
-    IssueKubeletCertificate: Changes -> crate::NodeName,
-    AdvanceInstall: Changes -> (),
-    WipeDisk: Spares -> (),
-    RecordClock: Spares -> (),
-    RecordLostEntries: Spares -> (),
-    AddArtifact: Adds -> (),
-    DeleteArtifact: Spares -> (),
-    ReadUnitLog: Changes -> (),
-    RecordArtifactCopies: Spares -> (),
-    ObserveEtcdData: Spares -> (),
-    AcceptEtcdData: Spares -> (),
-    PinSnapshot: Spares -> (),
-    RecordProbe: Changes -> (),
-    SetBmc: Adds -> (),
-    RequestPower: Spares -> (),
-    AdvancePower: Spares -> (),
-    RotateClusterCa: Spares -> (),
+    CreateFleet: Spares, GrantsUnlisted -> (),
+    CreateCluster: Adds, Grants -> crate::ClusterId,
+    UpdateCluster: Adds, Grants -> u64,
+    CreateEnrolmentToken: Adds, Grants -> (),
+    RevokeToken: Spares, NoGrant -> (),
+    RenewEnrolmentToken: Changes, Grants -> u64,
+    Enrol: Adds, GrantsUnlisted -> Enrolled,
+    IssueCertificate: Changes, NoGrant -> crate::record::Certificate,
+    RenewIdentity: Changes, NoGrant -> u64,
+    ApproveNode: Changes, GrantsUnlisted -> (),
+    DenyNode: Spares, NoGrant -> (),
+    RetryNode: Changes, NoGrant -> (),
+    RemoveNode: Spares, NoGrant -> (),
+    StartRemoval: Spares, GrantsUnlisted -> (),
+    RecordNodeDeletion: Spares, NoGrant -> (),
+    LockNode: Spares, NoGrant -> (),
+    UnlockNode: Changes, GrantsUnlisted -> (),
+    RebindNode: Changes, GrantsUnlisted -> (),
+    RecordHello: Changes, NoGrant -> (),
+    RecordDisconnection: Spares, NoGrant -> (),
+    EvaluatePreflight: Changes, NoGrant -> (),
+    Instruct: Changes, NoGrant -> u32,
+    GrantLock: Changes, NoGrant -> (),
+    MintBootstrapToken: Changes, NoGrant -> (),
+    Release: Changes, GrantsUnlisted -> (),
+    ReleaseJoinCommand: Changes, Grants -> (),
+    ReleaseBackup: Spares, Grants -> (),
+    RecordBackupSchedule: Spares, NoGrant -> (),
+    RequestBackup: Spares, NoGrant -> u64,
+    BeginBackup: Spares, GrantsUnlisted -> u64,
+    RecordBackup: Spares, NoGrant -> (),
+    AddUser: Spares, Grants -> (),
+    RevokeUser: Spares, NoGrant -> (),
+    RenewUser: Spares, GrantsUnlisted -> (),
+    SetIssuer: Spares, Grants -> (),
+    DeleteIssuer: Spares, NoGrant -> (),
+    SignIn: Changes, NoGrant -> (),
+    RefuseSignIn: Spares, NoGrant -> (),
+    SignOut: Spares, NoGrant -> (),
+    Report: Changes, NoGrant -> (),
+    SubmitJob: Changes, NoGrant -> u64,
+    CancelJob: Spares, NoGrant -> (),
+    CancelOperation: Spares, NoGrant -> (),
+    RetryOperation: Changes, NoGrant -> (),
+    RenewCertificates: Changes, NoGrant -> (),
+    RecordLabels: Changes, NoGrant -> (),
+    RecordDriftCheck: Changes, NoGrant -> (),
+    RecordClusterVersion: Changes, NoGrant -> (),
+    StartRollout: Changes, GrantsUnlisted -> (),
+    ControlMaintenance: Spares, NoGrant -> (),
+    MaintainNodes: Changes, NoGrant -> (),
+    UpgradeAgents: Changes, NoGrant -> (),
+    AdvanceMaintenance: Changes, NoGrant -> (),
+    CheckUpdate: Changes, NoGrant -> (u64, u64),
+    CheckImages: Changes, NoGrant -> (u64, u64),
+    CheckVirtualIp: Changes, NoGrant -> (u64, u64),
+    ReplaceCertificateKey: Changes, NoGrant -> (),
+    ReleaseLock: Spares, NoGrant -> (),
+    RecordTokenMisuse: Spares, NoGrant -> (),
+    Sweep: Spares, NoGrant -> (),
+    CreateServerToken: Spares, Grants -> (),
+    RequestServer: Spares, NoGrant -> ServerRequested,
+    ApproveServer: Spares, Grants -> (),
+    IssueServerCertificate: Spares, NoGrant -> crate::record::Certificate,
+    PromoteServer: Spares, Grants -> (),
+    RemoveServer: Spares, NoGrant -> (),
+    RecordServer: Spares, NoGrant -> (),
+    RecordCopy: Spares, NoGrant -> (),
+    DistributeDataKeys: Spares, GrantsUnlisted -> (),
+    StartEpoch: Spares, NoGrant -> (),
+    CompareState: Spares, NoGrant -> (),
+    ResealSecrets: Spares, NoGrant -> u32,
+    EndEpoch: Spares, NoGrant -> (),
+    ReplaceDataKeyCopies: Spares, NoGrant -> (),
+    RecordApiAccess: Changes, NoGrant -> (),
+    ObserveNodes: Changes, NoGrant -> (),
+    DecideCsr: Changes, NoGrant -> crate::csr::CsrDecision,
+    AdvanceTokens: Changes, NoGrant -> (),
+    ObserveEtcd: Changes, NoGrant -> (),
+    DropEtcdLearner: Changes, NoGrant -> (),
+    RemoveEtcdMember: Changes, NoGrant -> (),
+    EndEtcdRemoval: Changes, NoGrant -> (),
+    CompareTokens: Changes, NoGrant -> (),
+    AdvanceCertsSecret: Changes, NoGrant -> (),
+    SetCredentials: Changes, Grants -> (),
+    SetAddons: Adds, Grants -> (),
+    RecordAddon: Changes, NoGrant -> (),
+    RecordApplied: Changes, NoGrant -> (),
+    RecordDrain: Changes, NoGrant -> (),
+    RecordHealth: Changes, NoGrant -> (),
+    RecordSettings: Changes, NoGrant -> (),
+    RecordPublication: Changes, NoGrant -> (),
+    RecordConfigMapDrift: Changes, NoGrant -> (),
+    RecordInspection: Changes, NoGrant -> (),
+    RecordKeyCheck: Changes, NoGrant -> (),
+    RecordAutomaticPlan: Changes, NoGrant -> (),
+    ReleaseClusterCertificate: Changes, GrantsUnlisted -> (),
+    DeleteCluster: Spares, NoGrant -> (),
+    RenewCaCertificates: Changes, NoGrant -> (),
+    RotateCa: Spares, NoGrant -> (),
+    FinishCaRotation: Spares, NoGrant -> (),
+    FinishServerUpgrade: Spares, NoGrant -> crate::version::Version,
+    RemovePendingNodes: Spares, NoGrant -> u32,
+    RecordRollback: Spares, NoGrant -> (),
+    BeginSnapshot: Changes, NoGrant -> (),
+    RecordSnapshot: Changes, NoGrant -> (),
+    RecordSnapshotCopies: Spares, NoGrant -> (),
+    ReleaseSnapshot: Spares, Grants -> (),
+    RestoreCluster: Spares, GrantsUnlisted -> (),
+    AdvanceRestore: Spares, NoGrant -> (),
+    AdoptNode: Changes, GrantsUnlisted -> (),
+    IssueKubeletCertificate: Changes, GrantsUnlisted -> crate::NodeName,
+    AdvanceInstall: Changes, NoGrant -> (),
+    WipeDisk: Spares, NoGrant -> (),
+    RecordClock: Spares, NoGrant -> (),
+    RecordLostEntries: Spares, NoGrant -> (),
+    AddArtifact: Adds, Grants -> (),
+    DeleteArtifact: Spares, NoGrant -> (),
+    ReadUnitLog: Changes, NoGrant -> (),
+    RecordArtifactCopies: Spares, NoGrant -> (),
+    ObserveEtcdData: Spares, NoGrant -> (),
+    AcceptEtcdData: Spares, NoGrant -> (),
+    PinSnapshot: Spares, NoGrant -> (),
+    RecordProbe: Changes, NoGrant -> (),
+    SetBmc: Adds, Grants -> (),
+    RequestPower: Spares, GrantsUnlisted -> (),
+    AdvancePower: Spares, NoGrant -> (),
+    RotateClusterCa: Spares, NoGrant -> (),
 }
 
 pub use crate::addons::commands::{RecordAddon, SetAddons};
@@ -305,6 +330,7 @@ pub use crate::enrolment::commands::RenewEnrolmentToken;
 pub use crate::enrolment::commands::RenewIdentity;
 pub use crate::enrolment::commands::RevokeToken;
 pub use crate::enrolment::commands::approve_node::ApproveNode;
+pub use crate::enrolment::commands::approve_node::rebind::RebindNode;
 pub use crate::enrolment::commands::enrol::Enrol;
 pub use crate::enrolment::commands::enrol::Enrolled;
 pub use crate::etcd::commands::DropEtcdLearner;
@@ -384,6 +410,7 @@ pub use crate::power::request::{PowerAction, RequestPower, SetBmc};
 pub use crate::removal::RemovalStep;
 pub use crate::removal::commands::{RecordNodeDeletion, RemovalPlan, StartRemoval};
 pub use crate::restore::commands::{AdvanceRestore, RestoreCluster, RestoreMachine};
+pub use crate::restore::keys::NewKeys;
 pub use crate::servers::commands::ApproveServer;
 pub use crate::servers::commands::CompareState;
 pub use crate::servers::commands::CreateServerToken;

@@ -20,7 +20,7 @@ use muster_cluster::{
 };
 
 use crate::{
-    ClusterId, State,
+    ClusterId, PauseReason, State,
     maintenance::record::Stage,
     message::{Message, msg},
     record::{Cluster, Condition, Generation, Node, Pool},
@@ -211,13 +211,23 @@ impl Cluster {
     }
 
     /// Returns the generation whose host settings a joining machine gets: the newest that the nodes
-    /// have accepted. Older ones may hold passwords that no longer work.
+    /// have accepted. Older ones may hold passwords that no longer work. During a recovery no node can
+    /// try them first, so it is the newest of all.
     pub fn generation_for_new_hosts(&self) -> &Generation {
         let configuration = &self.configuration;
+        if configuration.is_deferred || self.has_running_restore() {
+            return configuration.desired();
+        }
         let rolling = self.rolling_generation().filter(|_| self.maintenance.stage() > Some(Stage::Hosts));
         // A restore returns etcd to an earlier generation, but not the hosts.
         let before_restore = || configuration.generations().filter(|it| it.started && configuration.rolled_back).last();
         rolling.or_else(before_restore).unwrap_or(&configuration.published)
+    }
+
+    /// Checks whether new host settings are stored without a rollout, because a restore is replacing the
+    /// control planes or the API is unavailable.
+    pub fn defers_rollouts(&self) -> bool {
+        self.initialised && (self.is_restoring() || !self.is_connected())
     }
 
     /// Returns the kubeadm patches directory of `node`, according to the last configuration that
@@ -246,7 +256,7 @@ impl Cluster {
 
 /// Returns why the published generation, which joining nodes get, does not fit the running control
 /// plane `node`.
-fn why_joins_differ(cluster: &Cluster, node: &Node) -> Option<Message> {
+pub(crate) fn why_joins_differ(cluster: &Cluster, node: &Node) -> Option<Message> {
     let report = node.preflight.as_ref().filter(|_| node.has_joined() && !node.has_left() && node.locked.is_none())?;
     let configuration = &cluster.configuration;
     if report.generation > configuration.desired().number {
@@ -256,7 +266,9 @@ fn why_joins_differ(cluster: &Cluster, node: &Node) -> Option<Message> {
     if !node.has_verified_key() {
         return Some(msg::encryption_keys_unknown(&node.label()));
     }
-    report.encryption()?.check_change(&published, &[]).is_err().then(|| msg::encryption_keys_differ(&node.label()))
+    let restore = cluster.restore.as_ref().filter(|restore| restore.is_running());
+    let unused = restore.and_then(|restore| restore.unused_keys.as_deref()).unwrap_or_default();
+    report.encryption()?.check_change(&published, unused).is_err().then(|| msg::encryption_keys_differ(&node.label()))
 }
 
 /// Returns the `Drifted` condition of a joined node, or `None` if it has no local changes.
@@ -293,9 +305,12 @@ impl State {
         let is_ending = !record.paused
             && record.stage() == Some(Stage::Publish)
             && record.running().is_some_and(|it| it.publication == commands::Publication::Done);
+        // Otherwise each remaining pass would stop the only API server.
+        let is_rejoin = cluster.has_running_restore() && cluster.rolling_rotation().is_none();
+        let rotation = cluster.unfinished_rotation().filter(|_| !is_rejoin);
         if cluster.restore.as_ref().is_some_and(|restore| restore.holds_joins) {
             Some(msg::restore_holds_joins(&cluster.spec.name))
-        } else if let Some(why) = cluster.unfinished_rotation().or_else(|| self.why_keys_are_stale(cluster)) {
+        } else if let Some(why) = rotation.or_else(|| self.why_keys_are_stale(cluster)) {
             Some(why)
         } else if cluster.configuration.is_changing_endpoint() {
             Some(msg::waiting_for_endpoint(&cluster.spec.kubernetes.endpoint))
@@ -350,17 +365,30 @@ impl State {
                 && !self.nodes_of(&cluster.id).any(|node| expected.outdated(node, false).any()))
     }
 
-    /// Checks whether Muster should start a rollout automatically, because a node lacks the last
-    /// configuration that was rolled out. This happens, for example, if the node joined during that
-    /// rollout.
+    /// Checks whether a rollout of the pending generations would apply nothing but host settings. Any other
+    /// deferred rollout needs a user, who has not seen its plan.
+    fn changes_only_hosts(&self, cluster: &Cluster) -> bool {
+        let (configuration, desired) = (&cluster.configuration, cluster.configuration.desired());
+        let expected = Expected::new(cluster, desired);
+        !configuration.rolled_back
+            && configuration.generations().all(|it| it.settings.equals_except_host(&desired.settings))
+            && !self.nodes_of(&cluster.id).any(|node| expected.outdated(node, false).restarts_components())
+    }
+
+    /// Checks whether Muster should start a rollout automatically, because new host settings were deferred,
+    /// or a node lacks the last configuration that was rolled out. The latter happens, for example, if the
+    /// node joined during that rollout.
     pub fn has_missed_generation(&self, cluster: &Cluster) -> bool {
         let (configuration, last) = (&cluster.configuration, cluster.maintenance.rollout.as_ref());
-        if !configuration.pending.is_empty()
-            || last.is_some_and(|last| last.ended_ms == 0 || last.cancelled)
+        if cluster.maintenance.running().is_some()
             || cluster.safety_pause().is_some()
             || cluster.pki.rotation.is_some()
             || self.nodes_ahead(cluster).next().is_some()
         {
+            return false;
+        } else if configuration.is_deferred {
+            return cluster.is_connected() && !cluster.has_running_restore() && self.changes_only_hosts(cluster);
+        } else if !configuration.pending.is_empty() || last.is_some_and(|last| last.cancelled) {
             return false;
         }
         // Repeating an update that had no effect would drain the node again and again.
@@ -397,6 +425,8 @@ impl State {
         let condition = if cluster.configuration.rolled_back {
             let restored = cluster.configuration.published.number;
             Condition::new(False, "Restored", format!("a restore returned the cluster to generation {restored}"))
+        } else if cluster.configuration.is_deferred {
+            self.deferred_condition(cluster)
         } else if !cluster.configuration.pending.is_empty() {
             Condition::new(False, "RolloutCancelled", format!("the rollout of generation {number} was cancelled"))
         } else if outdated.peek().is_some() {
@@ -417,6 +447,26 @@ impl State {
             Condition::new(True, "Applied", format!("generation {number}"))
         };
         Condition { since_ms, ..condition }
+    }
+
+    /// Returns the `ConfigurationApplied` condition of a cluster whose rollout is deferred.
+    fn deferred_condition(&self, cluster: &Cluster) -> Condition {
+        let rollout = format!("the rollout of generation {}", cluster.configuration.desired().number);
+        let blocked = |why: &str| Condition::new(False, "RolloutBlocked", format!("{rollout} has not started: {why}"));
+        let deferred = |event: &str| Condition::new(False, "RolloutDeferred", format!("{rollout} starts {event}"));
+        if !self.changes_only_hosts(cluster) {
+            blocked("it changes more than the host settings, so its plan needs a confirmation")
+        } else if cluster.has_running_restore() {
+            deferred("after the restore")
+        } else if !cluster.is_connected() {
+            deferred("when the API is available")
+        } else if let Some(why) = cluster.unfinished_rotation().or(cluster.safety_pause().map(PauseReason::cause)) {
+            blocked(&why.to_string())
+        } else if cluster.maintenance.automatic_blocker.is_empty() {
+            deferred("now")
+        } else {
+            blocked(&cluster.maintenance.automatic_blocker)
+        }
     }
 
     /// Returns the cluster's `Drifted` condition, or `None` if nothing has drifted.

@@ -4,7 +4,8 @@
 //! [`rules`] is the policy's table. The maintenance planner evaluates it to choose its moves, and the
 //! state machine evaluates it again when it applies them. A job can only be created with a `Permit`.
 //!
-//! The policy stores nothing. What is occupied follows from open jobs and maintenance cycles.
+//! The policy stores nothing. What is occupied follows from open jobs, maintenance cycles and the
+//! [places](crate::power::record::Place) of absent nodes.
 
 mod budget;
 pub(crate) mod control_planes;
@@ -14,7 +15,7 @@ use std::fmt;
 
 use strum::{Display, VariantArray};
 
-pub use budget::{Availability, PoolUsage};
+pub use budget::{Availability, PoolUsage, Readiness};
 
 use crate::{
     NodeId, PauseReason, Refusal, State,
@@ -57,8 +58,10 @@ pub enum Rule {
     /// Fewer than `maxUnavailable` other workers of the pool are in maintenance.
     Concurrency,
     /// The node is already unavailable, or fewer than `maxUnavailable` workers of its pool are known
-    /// to be. For a control plane: no other one is in a maintenance cycle, or is restarting.
+    /// to be. For a control plane: no other one is in a maintenance cycle, is restarting or has yet to return.
     Budget,
+    /// The node is not the last schedulable one of its pool, or maintenance has left no other pool without one.
+    LastNode,
     /// No node of another maintenance domain is in maintenance.
     Domain,
     /// No control plane is restarting, rebooting or joining etcd. Applies only to control planes.
@@ -85,12 +88,14 @@ pub enum Override {
     Expiring,
     /// The node's certificates have expired. Control planes must not wait for each other then.
     Expired,
-    /// A user has forced a renewal.
+    /// A user has forced a renewal, or has allowed a power cut to cost etcd its quorum.
     Forced,
     /// The work may bring back a control plane that is down.
     Repair,
-    /// Maintenance that has begun cannot end without this work, and the node is already down.
-    Blocking,
+    /// A user repairs or reboots a control plane through its agent alone, which may bring back etcd's data.
+    Recovery,
+    /// The node is not Ready, so its restart or reboot takes nothing more from its pool.
+    NotReady,
     /// The machine shows no sign of life, so cutting its power disrupts nothing more.
     Down,
     /// The machine is joining the cluster.
@@ -137,7 +142,7 @@ impl Rule {
         match self {
             Self::Restore | Self::DataChanged | Self::Pause | Self::Window => Disruption::VARIANTS,
             Self::Concurrency | Self::Domain => &[Evict, ConfigureHost, RestartKubelet, PowerOff],
-            Self::Budget => &[Evict],
+            Self::Budget | Self::LastNode => &[Evict, PowerOff],
             Self::Exclusion => &[ConfigureHost, RestartKubelet, RestartControlPlane, ChangeEtcdMembership, PowerOff],
             Self::Quorum | Self::Drains => &[RestartKubelet, RestartControlPlane, PowerOff],
             Self::EtcdMember => &[Wipe],
@@ -147,16 +152,16 @@ impl Rule {
     /// Returns the overrides that bypass the rule.
     pub const fn overrides(self) -> &'static [Override] {
         use Override::{
-            Blocking, Down, Expired, Expiring, Forced, Install, Join, Now, Repair, Requested, Restore, Started,
+            Down, Expired, Expiring, Forced, Install, Join, NotReady, Now, Recovery, Repair, Requested, Restore,
+            Started,
         };
         match self {
             Self::Restore => &[Down, Install, Restore],
-            Self::DataChanged => &[Expired, Down, Install, Restore],
+            Self::DataChanged => &[Expired, Recovery, Down, Install, Restore],
             Self::Pause => &[Now, Started, Expired, Join, Install, Restore],
             Self::Window => &[Requested, Now, Started, Expiring, Expired, Repair, Join, Install, Restore],
-            Self::Concurrency => &[Now, Started, Blocking, Down, Restore],
-            Self::Budget => &[Now, Started, Blocking, Restore],
-            Self::Domain => &[Now, Started, Repair, Blocking, Down, Restore],
+            Self::Concurrency => &[Now, Started, NotReady, Down, Restore],
+            Self::Budget | Self::LastNode | Self::Domain => &[Now, Started, Repair, NotReady, Down, Restore],
             Self::Exclusion => &[Down, Restore],
             Self::EtcdMember => &[Restore],
             Self::Quorum => &[Expired, Forced, Repair, Down, Restore],
@@ -169,7 +174,7 @@ impl Rule {
 pub fn rules(disruption: Disruption, overrides: &[Override]) -> impl Iterator<Item = Rule> {
     let all = Rule::VARIANTS.iter().copied();
     #[cfg(any(test, feature = "testing"))]
-    let all = all.filter(|rule| !crate::testing::is_rule_removed(*rule));
+    let all = all.filter(|rule| !crate::testing::Safeguard::Rule(*rule).is_removed());
     all.filter(move |rule| {
         rule.disruptions().contains(&disruption) && !rule.overrides().iter().any(|it| overrides.contains(it))
     })
@@ -248,7 +253,14 @@ impl State {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else {
             return Some(Blocker::Unable(node.label(), msg::node_has_no_cluster()));
         };
-        rules(disruption, overrides).find_map(|rule| self.violation(rule, cluster, Some(node), now_ms))
+        let overrides = self.readiness(cluster, node).overrides(disruption, overrides);
+        // A power cut needs no API, so without one it is judged by what the agents show.
+        let needs_node_list = !node.is_control_plane() && (disruption == Disruption::Evict || cluster.is_connected());
+        let is_usage_unknown = needs_node_list && !cluster.maintenance.has_fresh_sync(now_ms);
+        rules(disruption, &overrides).find_map(|rule| {
+            let unknown = || (rule == Rule::Budget && is_usage_unknown).then(msg::unavailable_nodes_unknown);
+            self.violation(rule, cluster, Some(node), now_ms).or_else(|| unknown().map(Blocker::Waiting))
+        })
     }
 
     /// Returns why `rule` does not hold, if it does not. Without a `node`, checks only what applies to the
@@ -260,11 +272,13 @@ impl State {
             Rule::DataChanged => cluster.has_changed_data().then(|| paused(PauseReason::DataChanged)),
             Rule::Pause => {
                 let by_user = cluster.maintenance.paused.then(|| Blocker::Paused(msg::cluster_paused()));
-                cluster.safety_pause().map(paused).or(by_user)
+                // That pause has its own rule.
+                cluster.safety_pause().filter(|it| *it != PauseReason::DataChanged).map(paused).or(by_user)
             }
             Rule::Window => (!cluster.spec.is_in_maintenance_window(self.wall_ms(now_ms)))
                 .then(|| Blocker::Waiting(msg::window_closed())),
-            Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?, now_ms),
+            Rule::Concurrency | Rule::Budget => self.budget_violation(rule, cluster, node?),
+            Rule::LastNode => self.other_empty_pool(cluster, node?),
             Rule::Domain => self.other_busy_domain(cluster, node?),
             Rule::Exclusion | Rule::Quorum | Rule::Drains if node.is_some_and(|it| !it.is_control_plane()) => None,
             Rule::Exclusion => self.busy_control_plane(cluster, node, now_ms),

@@ -11,10 +11,10 @@ use std::net::IpAddr;
 use muster_cluster::condition::ClusterCondition;
 
 use crate::{
-    ClusterId, NodeId, Phase, State,
+    ClusterId, NodeId, Phase, Reason, State,
     disruption::{Blocker, Disruption, Override},
     message::{Message, msg},
-    record::{Cluster, ClusterLock, EtcdMember, LockKind, Node, WatchedMember},
+    record::{Cluster, ClusterLock, EtcdMember, JobState, LockKind, Node, WatchedMember},
 };
 
 /// The etcd peer port that kubeadm configures.
@@ -154,6 +154,29 @@ impl State {
         }
         let pending = view.removals.first()?;
         Some(msg::etcd_join_waits_for_removal(&pending.member))
+    }
+
+    /// Returns the control planes that have begun to join, but cannot be added to etcd because their quota would
+    /// be too small. The rollout that raises it would wait for them.
+    pub(crate) fn joins_without_space(&self) -> impl Iterator<Item = &Node> {
+        let clusters = self.clusters.values().filter(|cluster| cluster.why_learner_lacks_space().is_some());
+        clusters.flat_map(move |cluster| {
+            let holder = cluster.lock(LockKind::EtcdJoin).holder;
+            self.control_planes(&cluster.id).filter(move |node| {
+                let step = node.current_step().filter(|step| step.state == JobState::Waiting && step.failures == 0);
+                step.is_some_and(|step| step.kind.lock() == Some(LockKind::EtcdJoin))
+                    && holder.as_ref() != Some(&node.id)
+                    && self.former_member(node).is_none()
+            })
+        })
+    }
+
+    /// Ends the attempts of the [`Self::joins_without_space`]. Their next ones get the new configuration.
+    pub(crate) fn withdraw_joins_without_space(&mut self) {
+        for id in self.joins_without_space().map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+            self.forget_join(&id);
+            self.node_event(true, Reason::StepFailed, msg::join_withdrawn_for_space(), &id);
+        }
     }
 
     /// Checks whether kubeadm can reuse this etcd learner, so that it need not be removed. That is

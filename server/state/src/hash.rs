@@ -56,6 +56,7 @@ impl State {
         add_part(hash, part, &self.server_tokens);
         add_part(hash, part, &self.users);
         add_part(hash, part, &self.issuers);
+        add_part(hash, part, &self.authors);
         add_part(hash, part, &self.events);
         add_part(hash, part, &self.replies);
     }
@@ -72,14 +73,14 @@ fn computed_fields(node: &Node) -> impl Serialize {
         preflight, preflight_revision, preflight_judged, preflight_passed, boot_id, instances, agent_version, simulated,
         last_seen_ms, attempt, steps, jobs, job_kinds, labelling, drift, maintenance, failure, failures,
         bootstrap_token, observation, attached, departure, probed_ms, other_than, api, requests, revision, install,
-        serves_logs, former_labellings,
+        serves_logs, former_labellings, pki_reached,
     } = node;
-    let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, device_key } = identity;
+    let Identity { generation, key, csr: _, sealing_key: _, certificate: _, next, previous, device_key, forced_renewal } = identity;
     let next = next.as_ref().map(|next| (&next.key, &next.device_key));
     let findings = preflight.as_ref().map(|report| &report.findings);
     (
         (id, created_ms, facts_revision, approval_status, enrolment_token, phase, message, timeline, locked, revision),
-        (generation, key, identity.certified_until_ms(), next, previous, device_key),
+        (generation, key, identity.certified_until_ms(), next, previous, device_key, forced_renewal, pki_reached),
         (findings, preflight_revision, preflight_judged, preflight_passed),
         (boot_id, instances, agent_version, simulated, last_seen_ms, attached, departure, probed_ms, other_than),
         (attempt, steps, jobs, job_kinds, failure, failures, bootstrap_token),

@@ -148,10 +148,15 @@ pub const REQUEST_TEXT_MAX: usize = 512;
 pub const USERS_MAX: usize = 4_096;
 /// The maximum number of users that one person's sign-ins occupy.
 pub const SIGN_INS_PER_PERSON_MAX: usize = 32;
-/// The maximum number of users that one pipeline's sign-ins occupy.
-pub const SIGN_INS_PER_PIPELINE_MAX: usize = 256;
+/// The maximum number of users that the sign-ins of one rule's pipelines occupy.
+pub const SIGN_INS_PER_RULE_MAX: usize = 256;
 /// The maximum number of OpenID Connect issuers.
 pub const ISSUERS_MAX: usize = 16;
+/// The maximum number of rules that one change adds to an issuer. Each has its own audit record.
+pub const ISSUER_GRANTS_MAX: usize = 256;
+/// The maximum number of SSH keys, CAs and other grants of access that one change adds to a cluster. Each has its
+/// own audit record, and the audit log is never truncated.
+pub const CLUSTER_GRANTS_MAX: usize = 64;
 /// How long a user is kept after it and its token have expired, in milliseconds. It covers a server
 /// whose clock is behind, and a command that is committed late.
 pub const EXPIRED_USER_KEPT_MS: u64 = 5 * 60 * 1000;

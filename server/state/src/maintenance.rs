@@ -131,11 +131,6 @@ impl Node {
         Some(if is_removed { msg::node_is_being_removed() } else { msg::maintenance_unfinished(&cycle.purpose) })
     }
 
-    /// Checks whether the node is in a maintenance cycle and is not Ready. Work on it takes no more capacity.
-    pub(crate) fn is_down_in_maintenance(&self) -> bool {
-        !self.counts_as_ready() && self.maintenance.cycle.as_ref().is_some_and(Cycle::is_active)
-    }
-
     /// Returns why the node's agent cannot be given an upgrade or reboot job, if there is a reason.
     pub fn why_unable(&self) -> Option<Message> {
         if !self.has_joined() {
@@ -242,9 +237,13 @@ impl State {
             own.cycle.is_some() || own.request.is_some() || (reboots && node.wants_reboot(pool_of(node), now_ms))
         };
         let record = &cluster.maintenance;
+        let counts_budget = self.awaits_power_cut(cluster);
         let has_task = self.open_operations(&cluster.id).any(|it| it.kind.job().is_some() || it.patch.is_some())
+            || counts_budget
             || self.has_task(cluster, now_ms);
+        let restored = self.restore_key_check(cluster, now_ms);
         if record.running().is_none()
+            && restored.is_none()
             && record.cordon_check.is_none()
             && !has_task
             && !self.nodes_of(&cluster.id).any(has_work)
@@ -257,7 +256,7 @@ impl State {
         let view = self.view_of(cluster, &nodes, now_ms);
         let mut plan = plan(&view);
         let has_due_node = nodes.iter().any(|node| self.awaits_sync(cluster, node, now_ms));
-        plan.sync |= (has_due_node || record.cordon_check.is_some()) && !cluster.has_changed_data();
+        plan.sync |= (has_due_node || counts_budget || record.cordon_check.is_some()) && !cluster.has_changed_data();
         let may_ask = now_ms >= record.retry_at_ms;
         let is_outdated = record.running().is_some_and(|upgrade| record.inspection_ms < upgrade.inspection_from_ms);
         let pause_ms = poll_interval_ms(now_ms.saturating_sub(record.moved_ms));
@@ -270,6 +269,8 @@ impl State {
             || now_ms.saturating_sub(record.inspection_ms) >= pause_ms.max(POLL_INTERVAL_RANGE_MS.0);
         plan.sync = plan.sync && is_sync_due && may_ask;
         plan.inspection = plan.inspection && is_inspection_due && may_ask;
+        plan.key_check =
+            plan.key_check.or_else(|| nodes.iter().position(|node| restored.is_some_and(|it| it.id == node.id)));
         plan.key_check = plan.key_check.filter(|_| may_ask);
         Some(MaintenancePlan { nodes, view, plan })
     }

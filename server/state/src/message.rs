@@ -32,10 +32,10 @@ use crate::{
 };
 
 /// The maximum number of items in a [`Message::list`]. Further items are only counted.
-const LIST_MAX: usize = 64;
+pub(crate) const LIST_MAX: usize = 64;
 
-/// The maximum length of a reason that a user gives with `--reason`, in bytes. A reason must fit in
-/// a message without truncation, so that support bundles can find and redact it.
+/// The maximum length of a reason that a user gives with `--reason`, in bytes. It leaves room
+/// for the rest of the message.
 const USER_REASON_MAX: usize = limits::TEXT_MAX / 2;
 
 /// The code of a [`Message::list`], the only code with a variable number of arguments.
@@ -149,28 +149,18 @@ impl Message {
         matches!(self, Self::Text(text) if text.is_empty())
     }
 
-    /// Returns the reason that a user gave with `--reason`, if this message includes one.
-    pub fn user_reason(&self) -> Option<&str> {
-        self.last_argument_of("user_reason")
-    }
-
     /// Returns the untrusted text that this message quotes from a machine, if any.
     pub fn quoted_text(&self) -> Option<&str> {
-        self.last_argument_of("quote")
-    }
-
-    fn last_argument_of(&self, wanted: &str) -> Option<&str> {
         let Self::Coded(code, arguments) = self else { return None };
         match arguments.last() {
-            Some(Self::Text(text)) if code == wanted => Some(text),
-            Some(_) | None => arguments.iter().find_map(|argument| argument.last_argument_of(wanted)),
+            Some(Self::Text(text)) if code == "quote" => Some(text),
+            Some(_) | None => arguments.iter().find_map(Self::quoted_text),
         }
     }
 
-    /// Returns `reason` as a message that is tagged as user input, or `default` if `reason` is
-    /// empty.
+    /// Returns the `reason` that a user gave, or `default` if it is empty.
     pub(crate) fn user_reason_or(reason: &str, default: Self) -> Self {
-        if reason.is_empty() { default } else { msg::user_reason(&limits::clip_to(reason, USER_REASON_MAX)) }
+        if reason.is_empty() { default } else { Self::Text(limits::clip_to(reason, USER_REASON_MAX)) }
     }
 
     /// Creates a comma-separated list.
@@ -280,10 +270,10 @@ mod tests {
     fn message_is_serialized_as_a_code_with_arguments_instead_of_as_text() {
         let message = msg::detail(&"w1", &Message::user_reason_or("bad disk", msg::removed_by_user()));
         let stored = serde_json::to_string(&message).unwrap();
-        assert_eq!(stored, r#"["detail",["w1",["user_reason",["bad disk"]]]]"#);
+        assert_eq!(stored, r#"["detail",["w1","bad disk"]]"#);
         let read: Message = serde_json::from_str(&stored).unwrap();
-        assert_eq!((read.to_string().as_str(), read.user_reason()), ("w1: bad disk", Some("bad disk")));
-        assert_eq!(Message::user_reason_or("", msg::removed_by_user()).user_reason(), None);
+        assert_eq!(read.to_string(), "w1: bad disk");
+        assert_eq!(Message::user_reason_or("", msg::removed_by_user()), msg::removed_by_user());
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! Nodes: their records, phases, connections and health.
 
+mod claims;
 pub(crate) mod commands;
 pub(crate) mod derive_phase;
 mod findings;
+pub(crate) mod forced_renewal;
 pub(crate) mod health;
 pub(crate) mod messages;
 pub(crate) mod power;
 pub mod record;
+pub(crate) mod release;
 pub mod table;

@@ -4,13 +4,19 @@
 //! wait for the records. Its BMC and Kubernetes controllers do the others, and report them. Machines are
 //! identified by their node name, because an inventory row has no node record before it boots.
 
+mod binding;
 pub(crate) mod commands;
+mod cut;
 mod fence;
 pub(crate) mod messages;
 pub(crate) mod operation;
+mod place;
 mod provision;
 pub mod record;
+mod reinstall;
 pub(crate) mod request;
+
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +28,7 @@ use crate::{
     operation::Kind,
     record::{Cluster, Node, Operation},
 };
+pub use cut::POWER_CUT_TTL_MS;
 use record::{Bmc, MachineWork, PowerState, Step, SystemIdentity};
 
 /// How long a BMC may still receive a request after the leader has committed it, in milliseconds. The
@@ -32,6 +39,8 @@ const DISCONNECT_MS: u64 = 30_000;
 /// How long a machine that is said to be off may appear to run, in milliseconds. Kubernetes notices a silent
 /// kubelet after 50 s by default.
 const SILENCE_TIMEOUT_MS: u64 = 180_000;
+/// How long after its power-on a machine must have enrolled or be Ready again, in milliseconds.
+pub const BOOT_TIMEOUT_MS: u64 = 30 * 60_000;
 
 /// A change that the planner derives from the records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,6 +63,10 @@ pub enum PowerMove {
     DropClaim,
     /// The last request to the BMC can have no further effect, so the node counts as it is observed again.
     DropRequests,
+    /// The name that holds a place is Ready again, so its health gates begin.
+    VerifyReturn,
+    /// The name has passed its health gates, or its pool is gone, so its place is free.
+    FreePlace,
 }
 
 /// The position of an operation's work on one machine.
@@ -154,7 +167,13 @@ impl State {
             let all = operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work });
             // The moves of a plan are proposed concurrently. One start per plan keeps the rows in order.
             let (queued, started): (Vec<Task<'_>>, Vec<Task<'_>>) = all.partition(provision::is_queued);
-            for task in started.into_iter().chain(queued.into_iter().take(1)) {
+            let mut pools = BTreeSet::new();
+            // The reinstalls of each pool have their own queue.
+            let is_next = |task: &Task<'_>| {
+                let provision = task.work.provision.as_ref().filter(|it| it.former.is_some());
+                pools.insert(provision.map(|it| it.pool.clone()))
+            };
+            for task in started.into_iter().chain(queued.into_iter().filter(is_next)) {
                 if let Progress::Due(action) = self.progress(task, now_ms) {
                     planned.push(command(task.name, Some(task.position()), action));
                 }
@@ -166,8 +185,10 @@ impl State {
     /// Returns the move that a machine's record needs, apart from any operation.
     fn record_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
         let is_over = cluster.machines.get(name)?.in_flight.is_some_and(|it| now_ms >= it.expires_ms + DISCONNECT_MS);
-        let of_fence = self.fence_move(cluster, name, now_ms);
-        of_fence.or_else(|| self.claim_move(cluster, name, now_ms)).or(is_over.then_some(PowerMove::DropRequests))
+        self.fence_move(cluster, name, now_ms)
+            .or_else(|| self.claim_move(cluster, name, now_ms))
+            .or(is_over.then_some(PowerMove::DropRequests))
+            .or_else(|| self.place_move(cluster, name))
     }
 
     /// Checks whether the task's current step needs the machine's BMC now.
@@ -191,6 +212,16 @@ impl State {
         let Some(step) = task.step() else { return complete };
         let Task { cluster, name, work, .. } = task;
         if let Some(why) = step.uses_bmc().then(|| self.wrong_hardware(task)).flatten() {
+            return Progress::Due(PowerMove::Fail(why));
+        }
+        let obsolete = if task.is_pending_cut() && !work.is_sent {
+            self.why_cut_is_obsolete(task, now_ms)
+        } else if step == Step::AwaitSilence && !work.was_read_off {
+            self.recovery_since_request(task)
+        } else {
+            None
+        };
+        if let Some(why) = obsolete {
             return Progress::Due(PowerMove::Fail(why));
         }
         match step {
@@ -217,9 +248,29 @@ impl State {
             Step::Taint | Step::Untaint => Progress::Waiting(msg::changing_taint()),
             Step::AwaitDetach => Progress::Waiting(msg::detaching_volumes()),
             Step::AwaitSlot => provision::slot_progress(task),
+            Step::AwaitTurn => self.turn_progress(task),
             Step::AwaitRemoval => self.removal_progress(task),
             Step::AwaitMachine => self.enrolment_progress(task, now_ms),
             Step::AwaitReady => self.join_progress(task),
+            Step::AwaitReturn => self.return_progress(task, now_ms),
+        }
+    }
+
+    fn return_progress(&self, Task { cluster, name, work, .. }: Task<'_>, now_ms: u64) -> Progress {
+        let Some(node) = self.node_named(&cluster.id, name) else {
+            return Progress::Due(PowerMove::Fail(msg::target_gone()));
+        };
+        match cluster.place(name) {
+            // A restore frees the places of control planes that have not returned.
+            None if node.counts_as_ready() => Progress::Due(PowerMove::Complete),
+            None => Progress::Due(PowerMove::Fail(msg::target_withdrawn())),
+            Some(place) if !place.has_returned && now_ms >= work.since_ms + BOOT_TIMEOUT_MS => {
+                Progress::Due(PowerMove::Fail(msg::node_did_not_return(name)))
+            }
+            Some(_) => {
+                let gate = node.maintenance.cycle.as_ref().map(|cycle| &cycle.waits_for).filter(|it| !it.is_empty());
+                Progress::Waiting(gate.cloned().unwrap_or_else(msg::awaiting_return))
+            }
         }
     }
 
@@ -228,7 +279,8 @@ impl State {
         if let Some(why) = task.cluster.opposing_request(task.name, task.step()?.leaves_machine(), now_ms) {
             Some(why)
         } else if task.step() == Some(Step::Switch(PowerState::Off)) {
-            self.policy_blocker(task, now_ms)
+            // A repeated request must have its reason too.
+            self.why_cut_is_obsolete(task, now_ms).or_else(|| self.cut_blocker(task, now_ms))
         } else {
             self.must_stay_off(task.cluster, task.name).then(msg::power_on_during_removal)
         }
@@ -239,32 +291,20 @@ impl State {
         let Task { cluster, name, work, .. } = task;
         let node = self.node_named(&cluster.id, name).filter(|node| !node.steps.is_empty())?;
         let mut overrides = vec![if work.is_urgent { Override::Now } else { Override::Requested }];
-        // Without its API, Muster cannot tell a dead cluster from one that it cannot reach.
-        let is_down = (cluster.is_connected() || work.is_urgent) && self.sign_of_life(cluster, name).is_none();
-        overrides.extend(is_down.then_some(Override::Down));
+        overrides.extend(self.is_known_dead(task).then_some(Override::Down));
+        overrides.extend(work.allows_quorum_loss.then_some(Override::Forced));
         self.blocker(node, Disruption::PowerOff, &overrides, now_ms).map(|it| it.to_message())
     }
 
     fn wrong_hardware(&self, Task { cluster, operation, name, .. }: Task<'_>) -> Option<Message> {
         let Some(bmc) = cluster.bmc(name) else { return Some(msg::machine_has_no_bmc(name)) };
-        if self.serves_under_other_name(cluster, name, &bmc.identity) {
-            return Some(msg::bmc_of_other_node(name));
+        if let Some(why) = cluster.why_bmc_is_suspended(name) {
+            return Some(why);
         }
         // A machine that is locked must not be able to stay on by reporting other hardware.
         let is_distrusted = self.node_named(&cluster.id, name).is_some_and(|node| node.locked.is_some());
         let is_other = self.is_hardware_of(cluster, name, &bmc.identity) == Some(false);
         (is_other && !(is_distrusted && operation.kind == Kind::Power)).then(|| bmc.identity.mismatch(name))
-    }
-
-    /// Checks whether the system that is bound to `name` has become another node, of any cluster. A binding
-    /// outlives a removal, and would bypass that node's disruption policy and the limits of the cluster's users.
-    fn serves_under_other_name(&self, cluster: &Cluster, name: &NodeName, system: &SystemIdentity) -> bool {
-        let own = self.node_named(&cluster.id, name);
-        // A node with a BMC of its own is another system, whose firmware has the same identifier.
-        let has_bmc =
-            |node: &Node| node.placement().and_then(|it| self.clusters.get(&it.cluster)?.bmc(&it.name)).is_some();
-        (own.is_none() || self.is_hardware_of(cluster, name, system) != Some(true))
-            && self.index.approved_as(system).filter_map(|id| self.nodes.get(id)).any(|node| !has_bmc(node))
     }
 
     /// Checks whether a BMC's system is the node `name`, or else the machine that the cluster file lists

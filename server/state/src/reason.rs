@@ -220,6 +220,8 @@ pub enum Reason {
     UserRenewed,
     /// A user was revoked.
     UserRevoked,
+    /// An issuer was applied or deleted, or some of its rules were disabled.
+    IssuerChanged,
     /// A server was removed, but the user account of its host was not revoked, because that account
     /// is the last administrator.
     LastAdminRetained,

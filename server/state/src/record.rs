@@ -25,6 +25,7 @@ pub use crate::fleet::backups::{BackupSchedule, Backups, StoredBackup};
 pub use crate::fleet::record::{Fleet, PreviousCas, Rollback, SealedSecret};
 pub use crate::install::record::{NodeInstall, PossibleMember};
 pub use crate::jobs::record::{Evidence, Job, JobInput, JobState};
+pub use crate::nodes::forced_renewal::ForcedRenewal;
 pub use crate::nodes::record::connection::Attachment;
 pub use crate::nodes::record::connection::{Disconnection, StreamEnd};
 pub use crate::nodes::record::observation::{ApiNode, ApiObservation, Observation};
@@ -32,10 +33,11 @@ pub use crate::nodes::record::{
     ApprovalStatus, Assurance, Certificate, EtcdMember, Identity, Instances, LastFailure, NextIdentity, Node,
     PhaseEntry, Placement, Suggestion,
 };
+pub use crate::nodes::release::Recipient;
 pub use crate::oidc::record::{AccessRule, Issuer, IssuerSpec, OIDC_USER_PREFIX, OidcIdentity, SignInRecord};
 pub use crate::operation::record::{Operation, Outcome, Target};
 pub use crate::removal::record::{Removal, RemovalStage, Replacement};
-pub use crate::restore::record::{Restore, RestoreStage};
+pub use crate::restore::record::{Restore, RestoreKeys, RestoreStage};
 pub use crate::servers::record::Comparison;
 pub use crate::servers::record::{ServerRecord, ServerStatus, ServerToken, ServerUrls};
 pub use crate::users::record::{HOST_USER_PREFIX, IssuedCredentials, User, UserRole, UserScope, host_user};

@@ -107,6 +107,15 @@ pub enum Refusal {
         /// value and the recorded value.
         differs: Message,
     },
+    /// The node is locked because 2 machines hold its keys. An agent then enrols with new ones.
+    #[error(
+        "the node is locked, because 2 machines hold its keys: read the new fingerprint on the real machine's console, \
+         and run `muster node unlock {node} --fingerprint FINGERPRINT`"
+    )]
+    KeyCopied {
+        /// The name of the node.
+        node: String,
+    },
     /// A user denied the machine's request to enrol.
     #[error("a user denied this machine: {0}; `muster node remove` lets it enrol again")]
     Denied(Message),

@@ -26,7 +26,8 @@ use crate::{
     },
     message::{Message, ToMessage, msg},
     nodes::commands::remove,
-    record::{Cluster, Job, JobKind, Node, Removal, RemovalStage},
+    power::record::Absence,
+    record::{Cluster, Job, JobKind, Node, Removal, RemovalStage, Replacement},
     state::Context,
 };
 
@@ -63,6 +64,7 @@ impl Node {
             drain: removal.drain.clone(),
             now: removal.now,
             skips_drain: false,
+            allows_quorum_loss: false,
         });
         let has_failed = own.failure.take().is_some();
         match &mut own.cycle {
@@ -265,6 +267,7 @@ impl State {
     /// Drops the record of a node whose Node object is gone, and approves its replacement if that
     /// had to wait for the node's name or hardware identifiers.
     fn finish_removal(&mut self, id: &NodeId, context: Context) {
+        self.pass_place_on(id);
         let Some(node) = self.nodes.get_mut(id) else { return };
         // No Node is left that a later machine with this name would have to uncordon.
         node.maintenance.cycle = None;
@@ -283,6 +286,22 @@ impl State {
         if place.role == crate::record::Role::ControlPlane {
             self.note_new_member(&place.cluster);
             self.touch_control_planes(&place.cluster);
+        }
+    }
+
+    /// Keeps the place of a removed node for its successor, or gives it up if it has none.
+    fn pass_place_on(&mut self, id: &NodeId) {
+        self.give_up_place(id);
+        let Some(node) = self.nodes.get(id) else { return };
+        let Some(removal) = &node.maintenance.removal else { return };
+        let name_of = |node: &Node| node.placement().map(|it| it.name.clone());
+        let (successor, cause) = match &removal.replacement {
+            Some(Replacement { approval: Some(approval), .. }) => (approval.name.clone(), Absence::Replacement),
+            Some(Replacement { node, .. }) => (self.nodes.get(node).and_then(name_of), Absence::Replacement),
+            None => (name_of(node).filter(|_| removal.is_reinstall), Absence::Reinstall),
+        };
+        if let Some(successor) = successor {
+            self.hold_place(id, &successor, cause);
         }
     }
 

@@ -7,6 +7,7 @@
 //! that it stopped, or was confirmed to be powered off.
 
 pub(crate) mod commands;
+pub(crate) mod keys;
 pub(crate) mod messages;
 pub(crate) mod operation;
 pub mod record;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     NodeId, Phase, State,
+    configuration::why_joins_differ,
     disruption::control_planes::why_unable,
     message::{Message, msg},
     record::{Cluster, Job, JobKind, JobState, Node, Restore, RestoreStage},
@@ -35,6 +37,8 @@ const SNAPSHOT_FAILURES_MAX: u32 = 3;
 const RECONNECT_TIMEOUT_MS: u64 = 120_000;
 /// How long the control planes get to become Ready after the last one has joined, in milliseconds.
 const READY_TIMEOUT_MS: u64 = 180_000;
+/// How long a restore tries to check the restored encryption keys, in milliseconds.
+const KEY_CHECK_TIMEOUT_MS: u64 = 600_000;
 
 /// The next action of a restore, or the reason why there is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +86,11 @@ impl Cluster {
         self.restore.as_ref().is_some_and(|restore| restore.stage < RestoreStage::Rejoin)
     }
 
+    /// Checks whether a restore has begun, and has neither succeeded nor been aborted.
+    pub fn has_running_restore(&self) -> bool {
+        self.restore.as_ref().is_some_and(Restore::is_running)
+    }
+
     /// Returns the ID of the last restore, once it has replaced the cluster's etcd.
     pub fn restored_etcd(&self) -> Option<u64> {
         let restore = self.restore.as_ref()?;
@@ -99,6 +108,17 @@ impl State {
                 || node.preflight.as_ref().is_some_and(|report| report.joined)
                 || cluster.restore.as_ref().is_some_and(|restore| restore.stopping.contains(&node.id))
         })
+    }
+
+    /// Returns the restored control plane if etcd must be scanned before others join. A snapshot from a key
+    /// rotation brings back a key that they would not get, but that usually encrypts nothing yet.
+    pub fn restore_key_check<'a>(&'a self, cluster: &'a Cluster, now_ms: u64) -> Option<&'a Node> {
+        let restore = cluster.restore.as_ref().filter(|it| it.stage == RestoreStage::Rejoin)?;
+        let is_due = restore.unused_keys.is_none()
+            && now_ms < restore.stage_ms + KEY_CHECK_TIMEOUT_MS
+            && cluster.maintenance.running().is_none()
+            && self.control_planes(&cluster.id).any(|node| !node.has_joined());
+        self.nodes.get(&restore.node).filter(|target| is_due && why_joins_differ(cluster, target).is_some())
     }
 
     /// Checks the safety preconditions of `action` in the restore's current stage. These are part of
@@ -254,6 +274,9 @@ impl State {
             || self.nodes_of(&cluster.id).filter_map(|it| Some((it, restore.job(it, JobKind::RestartKubelet)?)));
         if let Some((node, _)) = restarts().find(|(node, job)| job.is_open() && why_unable(node, job.kind).is_none()) {
             return RestoreProgress::Waiting(msg::restore_restarting_kubelet(&node.label()));
+        }
+        if self.restore_key_check(cluster, now_ms).is_some() {
+            return RestoreProgress::Waiting(msg::restore_checking_keys());
         }
         let is_held = |node: &Node| node.steps.is_empty() && self.why_control_planes_wait(cluster).is_some();
         let waiting = connected().filter(|node| node.is_control_plane() && !node.has_joined());

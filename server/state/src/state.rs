@@ -153,6 +153,9 @@ pub struct State {
     /// The OpenID Connect issuers, by name.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub issuers: BTreeMap<String, crate::record::Issuer>,
+    /// The users who have set the issuers, SSH keys and other settings that give lasting access.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub(crate) authors: crate::users::settings::Authors,
     /// The voters' state hashes for each compared range of the Raft log, by the index of the
     /// range's last entry.
     pub comparisons: BTreeMap<u64, Comparison>,
@@ -261,14 +264,14 @@ impl State {
         self.check_size_limit(&command, context)?;
         self.limit_token_lifetimes(request, &mut command);
         let (bytes, action) = (crate::size_limit::bytes_of(&command), Action::for_command(self, request, &command));
-        let made = crate::users::grants::created_by_command(request, &command);
+        let granting = self.prepare_grants(request, &command);
         let last_operation = self.last_operation;
         let reply = command.apply(self, context)?;
         if !self.changes.is_empty() {
             self.track_drain_suspensions();
             self.settle_operations(request, last_operation);
-            if let Some((user, made)) = made {
-                self.record_grants(&user, made);
+            if let Some(granting) = granting {
+                self.record_grants(granting);
             }
             if let Some(action) = action {
                 self.audit(action, &reply);

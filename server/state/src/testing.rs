@@ -165,6 +165,7 @@ pub fn mk_hello(node: &NodeId, facts: Facts, stream: Option<Attachment>) -> Reco
         stream,
         key: None,
         instance: 0,
+        was_taken_over: false,
     }
 }
 
@@ -213,18 +214,37 @@ pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> Appr
     }
 }
 
-thread_local! {
-    static REMOVED_RULE: std::cell::Cell<Option<crate::disruption::Rule>> = const { std::cell::Cell::new(None) };
+/// A part of the disruption policy that a test can remove, to show that it notices the absence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Safeguard {
+    /// A rule of the policy's table.
+    Rule(crate::disruption::Rule),
+    /// An absent name keeps its place in the budget.
+    Place,
+    /// A reinstall waits for its canary, and for the other reinstalls.
+    ReinstallTurn,
+    /// The repair of a node that is not Ready needs no place.
+    NotReadyOverride,
+    /// A power cut expires, and a fence fails once its node has recovered.
+    Reason,
+    /// A power cut needs etcd's answer that it keeps its quorum.
+    EtcdAnswer,
 }
 
-/// Runs `test` with `rule` removed from the disruption policy, on the current thread only.
-pub fn without_rule<T>(rule: crate::disruption::Rule, test: impl FnOnce() -> T) -> T {
-    REMOVED_RULE.set(Some(rule));
+thread_local! {
+    static REMOVED: std::cell::Cell<Option<Safeguard>> = const { std::cell::Cell::new(None) };
+}
+
+/// Runs `test` with `safeguard` removed, on the current thread only.
+pub fn without<T>(safeguard: Safeguard, test: impl FnOnce() -> T) -> T {
+    REMOVED.set(Some(safeguard));
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(test));
-    REMOVED_RULE.set(None);
+    REMOVED.set(None);
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-pub(crate) fn is_rule_removed(rule: crate::disruption::Rule) -> bool {
-    REMOVED_RULE.get() == Some(rule)
+impl Safeguard {
+    pub(crate) fn is_removed(self) -> bool {
+        REMOVED.get() == Some(self)
+    }
 }

@@ -7,3 +7,4 @@ pub mod grants;
 pub(crate) mod messages;
 pub mod record;
 mod scope;
+pub mod settings;

@@ -219,6 +219,7 @@ pub(crate) fn renewal(node: &NodeId, key: u8, generation: u64, new_key: u8) -> R
         generation,
         new_key: digest(new_key),
         csr: Bytes(vec![new_key]),
+        sealing_key: Bytes(vec![new_key, new_key]),
         device_key: None,
     }
 }
@@ -305,7 +306,7 @@ fn quarantining_a_node_a_second_time_keeps_the_original_reason() {
     let node = world.worker(1);
     world.done(LockNode { node: node.clone(), reason: "the key was copied".into() });
     world.done(LockNode { node: node.clone(), reason: "tidying".into() });
-    assert_eq!(world.node(&node).locked, Some(coded("user_reason", &["the key was copied"])));
+    assert_eq!(world.node(&node).locked, Some("the key was copied".into()));
 }
 
 #[test]

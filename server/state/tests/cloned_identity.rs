@@ -33,6 +33,8 @@ fn enrolling_with_a_renewed_key_makes_it_the_current_key() {
     world.done(renewal(&node, 1, 1, 101));
     world.now_ms += 2 * DAY_MS;
     let with_next = Enrol { key: digest(101), ..enrol(1, None) };
+    assert_eq!(world.apply(with_next.clone()).unwrap_err().reason_code(), "Invalid", "the old sealing key");
+    let with_next = Enrol { sealing_key: enrol(101, None).sealing_key, ..with_next };
     assert_eq!(world.done(with_next).node, node);
     assert_eq!((world.node(&node).identity.key, world.node(&node).identity.generation), (digest(101), 2));
 }

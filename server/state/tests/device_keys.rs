@@ -14,7 +14,7 @@ use muster_state::{
     record::{ApiNode, Attachment, JobKind, JobState, LinkCondition, StreamEnd, VerifiedDeviceKey},
 };
 
-use crate::world::{self, World, coded, digest, driver, enrol, hello};
+use crate::world::{self, World, digest, driver, enrol, hello};
 
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 const TPM: VerifiedDeviceKey = VerifiedDeviceKey { key: muster_state::Digest([200; 32]), in_firmware: false };
@@ -78,6 +78,7 @@ fn renewal(world: &World, id: &NodeId, device_key: Option<VerifiedDeviceKey>) ->
         generation,
         new_key: digest(100 + u8::try_from(generation).unwrap()),
         csr: Bytes(vec![9]),
+        sealing_key: Bytes(generation.to_be_bytes().to_vec()),
         device_key,
     }
 }
@@ -94,7 +95,8 @@ fn rebooted_worker_rejoins_as_the_same_node_using_its_tpm_key() {
     assert!(world.state.audit.latest.back().unwrap().what.to_string().starts_with("the device key of node"));
     assert_eq!(world.done(again).node, id, "a retry after a lost response is idempotent");
     let node = world.node(&id);
-    assert!(node.is_returning() && !node.has_joined() && node.identity.sealing_key == Bytes(vec![20, 20]));
+    assert!(node.is_returning() && !node.has_joined());
+    assert_eq!(world.state.recipient(&node.id, &digest(20)).unwrap().sealing_key(), [20, 20]);
     assert!(!world.state.is_due(node, world.job(order)));
     world.settle();
     let node = world.node(&id);
@@ -235,7 +237,7 @@ fn device_key_does_not_readmit_a_node_that_is_quarantined_or_removed_or_may_stil
 
     let mut locked = disconnected();
     locked.done(LockNode { node: id.clone(), reason: "looked at".into() });
-    assert_eq!(locked.apply(boot(20, Some(TPM))), Err(Refusal::Locked(coded("user_reason", &["looked at"]))));
+    assert_eq!(locked.apply(boot(20, Some(TPM))), Err(Refusal::Locked("looked at".into())));
     locked.done(UnlockNode { node: id.clone() });
     assert!(locked.done(boot(20, Some(TPM))).admitted);
 

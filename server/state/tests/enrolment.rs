@@ -343,7 +343,7 @@ fn denied_machine_cannot_enrol_again_and_its_token_stays_used_up() {
     let token = world.token("t", "queue", None, 1);
     let node = world.enrol(1, Some(token.clone())).unwrap().node;
     world.done(DenyNode { node: node.clone(), reason: "not ours".into() });
-    assert_eq!(world.enrol(1, Some(token.clone())), Err(Refusal::Denied(coded("user_reason", &["not ours"]))));
+    assert_eq!(world.enrol(1, Some(token.clone())), Err(Refusal::Denied("not ours".into())));
     assert_eq!(world.enrol(2, Some(token)), Err(Refusal::TokenSpent("t".into())));
     assert!(matches!(world.node(&node).approval_status, ApprovalStatus::Denied(_)));
     world.now_ms += limits::DENIED_KEPT_MS;

@@ -2,15 +2,18 @@
 
 mod histories;
 mod powered_off;
+mod stale_keys;
 
+use muster_cluster::ca_rotation::SigningKey;
 use muster_state::{
     NodeId, PauseReason, Refusal,
+    ca_rotation::record::KeyPair,
     command::{
-        AdvanceRestore, ControlMaintenance, EtcdObserved, JobOutcome, MaintenanceAction, ObserveEtcd, RecordApiAccess,
-        RecordDisconnection, RecordDrain, RecordHello, RecordLabels, RemoveNode, Report, RestoreCluster,
-        RestoreMachine,
+        AdvanceRestore, ControlMaintenance, EtcdObserved, JobOutcome, MaintenanceAction, NewKeys, ObserveEtcd,
+        RecordApiAccess, RecordDisconnection, RecordDrain, RecordHello, RecordLabels, RemoveNode, Report,
+        RestoreCluster, RestoreMachine,
     },
-    record::{Attachment, JobKind, LinkCondition, Relabel, Restore, RestoreStage, StreamEnd},
+    record::{Attachment, CaCertificate, JobKind, LinkCondition, Relabel, Restore, RestoreStage, StreamEnd},
     restore::{RestoreAction, RestoreProgress},
 };
 
@@ -51,7 +54,15 @@ pub(crate) fn with_snapshot() -> World {
 
 pub(crate) fn restore(powered_off: &[&str]) -> RestoreCluster {
     let powered_off = powered_off.iter().map(|name| world::name(name)).collect();
-    RestoreCluster { cluster: c1(), snapshot: 1, machines: Vec::new(), powered_off }
+    RestoreCluster { cluster: c1(), snapshot: 1, machines: Vec::new(), powered_off, new_keys: None }
+}
+
+/// Returns a request for a restore that replaces the cluster CA, which is the only key that can be rotated.
+pub(crate) fn restore_with_new_keys(powered_off: &[&str]) -> RestoreCluster {
+    let public =
+        CaCertificate { name: "ca.crt".into(), pem: "new".into(), pins: vec!["sha256:01".into()], not_after_ms: 7 };
+    let pairs = [(SigningKey::Cluster, KeyPair { public, private: world::secret(1) })].into();
+    RestoreCluster { new_keys: Some(NewKeys { pairs, certificate_key: world::secret(2) }), ..restore(powered_off) }
 }
 
 fn on(world: &World, machine: u8, command: RestoreCluster) -> RestoreCluster {
@@ -340,6 +351,35 @@ fn control_planes_wait_for_a_user_if_the_snapshot_has_keys_that_they_would_not_g
     assert!(world.state.why_control_planes_wait(cluster(&world)).is_some());
     world.done(ControlMaintenance { cluster: c1(), action: MaintenanceAction::Resume });
     assert_eq!(world.state.why_control_planes_wait(cluster(&world)), None);
+}
+
+#[test]
+fn control_planes_join_without_a_restored_encryption_key_only_if_no_object_needs_it() {
+    use crate::maintenance::keys::{fingerprint, key};
+    use muster_state::command::{KeyCheck, RecordKeyCheck};
+    for (result, may_join) in [
+        (KeyCheck::Cleared(vec![key("two")]), true),
+        (KeyCheck::Refused("in use".into()), false),
+        (KeyCheck::Unknown("no quorum".into()), false),
+    ] {
+        let mut world = with_snapshot();
+        world.done(restore(&[]));
+        end_job(&mut world, 1, JobKind::PrepareRestore, driver::done(None));
+        (1..=3).for_each(|machine| end_job(&mut world, machine, JobKind::StopControlPlane, driver::done(None)));
+        world.report(&id(1), driver::done(None));
+        advance(&mut world);
+        let published = &mut world.state.clusters.get_mut(&c1()).unwrap().configuration.published;
+        published.encryption_keys = Some(vec![fingerprint("one")]);
+        let report = world.state.nodes.get_mut(&id(1)).unwrap().preflight.as_mut().unwrap();
+        (report.has_encryption_config, report.encryption_keys) = (true, ["one", "two"].map(fingerprint).into());
+        let is_due = |world: &World| world.state.restore_key_check(cluster(world), world.now_ms).is_some();
+        assert!(is_due(&world) && world.state.why_control_planes_wait(cluster(&world)).is_some());
+
+        let is_repeated = matches!(result, KeyCheck::Unknown(_));
+        world.done(RecordKeyCheck { cluster: c1(), node: id(1), started_ms: world.now_ms, result });
+        let why = world.state.why_control_planes_wait(cluster(&world));
+        assert_eq!((why.is_none(), is_due(&world)), (may_join, is_repeated), "{why:?}");
+    }
 }
 
 #[test]

@@ -4,13 +4,15 @@ use muster_state::{
     Command, CommandEnvelope, JobId, NodeId, Reason, Refusal, Reply, Request, State,
     command::{
         AcceptEtcdData, AdoptNode, ApproveNode, CancelJob, CancelOperation, ControlMaintenance, DeleteCluster,
-        DenyNode, Enrol, LockNode, MaintainNodes, MaintenanceAction, NodeAction, RecordHello, RemoveNode,
-        RemovePendingNodes, RenewCertificates, RenewEnrolmentToken, RestoreCluster, RestoreMachine, RetryNode,
-        RetryOperation, RevokeToken, SetCredentials, StartRemoval, SubmitJob, UnlockNode, UpdateCluster, WipeDisk,
+        DenyNode, Enrol, LockNode, MaintainNodes, MaintenanceAction, NodeAction, PowerAction, RecordHello, Release,
+        RemoveNode, RemovePendingNodes, RenewCertificates, RenewEnrolmentToken, RequestPower, RestoreCluster,
+        RestoreMachine, RetryNode, RetryOperation, RevokeToken, SetBmc, SetCredentials, StartRemoval, SubmitJob,
+        UnlockNode, UpdateCluster, WipeDisk,
     },
     csr::CsrDecision,
     facts::Facts,
     limits,
+    power::record::{Bmc, SystemIdentity},
     record::{CsrApproval, JobKind, UserScope},
 };
 use proptest::{collection::vec, prelude::*};
@@ -26,6 +28,8 @@ use crate::{
 const WORKER: u8 = 2;
 const REMOVED: u8 = 3;
 const PENDING: u8 = 4;
+/// The hardware that has moved from `c2`'s node `d0` to `c1`.
+const MOVED: u8 = 5;
 
 fn id(machine: u8) -> NodeId {
     world::enrol(machine, None).candidate
@@ -135,16 +139,23 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         RemoveNode { node: node(), reason: reason(), force: true }.into(),
         LockNode { node: node(), reason: reason() }.into(),
         UnlockNode { node: node() }.into(),
+        muster_state::command::RebindNode { node: node(), key: world::digest(99) }.into(),
         AdoptNode { node: node() }.into(),
         muster_state::command::ReadUnitLog { node: node(), unit: muster_cluster::unit_log::Unit::Kubelet }.into(),
         WipeDisk { node: node(), disks: [].into(), facts_revision: 1 }.into(),
         inspect(node()).into(),
-        muster_state::command::RequestPower::new("c1".into(), [].into(), muster_state::command::PowerAction::Off)
-            .into(),
+        RequestPower::new(cluster(), [].into(), PowerAction::Off).into(),
         CancelJob { job: JobId::numbered(world.state.last_job), by_administrator: true }.into(),
         CancelOperation { operation: 1 }.into(),
         RetryOperation { operation: 1, by_administrator: true }.into(),
-        MaintainNodes { nodes, action: NodeAction::Drain, drain: Default::default(), now: true }.into(),
+        MaintainNodes {
+            nodes,
+            action: NodeAction::Drain,
+            drain: Default::default(),
+            now: true,
+            allows_quorum_loss: false,
+        }
+        .into(),
         StartRemoval { nodes: [node()].into(), ..Default::default() }.into(),
         etcd_restore::restore(&[]).into(),
         RestoreCluster { cluster: "c2".into(), machines: vec![machine], ..etcd_restore::restore(&[]) }.into(),
@@ -176,7 +187,8 @@ fn batch_of_approvals_cannot_replace_a_node_of_another_cluster() {
     let mut world = mk_fleet();
     world.done(enrolment(20, WORKER, "queue"));
     let twin = ApproveNode { alongside: true, ..approval(&world, 20, "d1") };
-    as_team(&mut world, twin).unwrap();
+    assert!(is_outside_scope(&as_team(&mut world, twin.clone())));
+    world.done(twin);
     world.done(enrolment(21, 21, "queue"));
     world.done(enrolment(22, WORKER, "queue"));
     let [first, second] = [(21, "d1"), (22, "d2")].map(|(it, name)| ApproveNode {
@@ -220,7 +232,11 @@ fn another_clusters_claim_to_the_hardware_of_a_control_plane_does_not_block_its_
         world.done(enrolment(20, 1, "other"));
         let twin = ApproveNode { alongside: true, ..approval(&world, 20, "d1") };
         let denial = DenyNode { node: id(20), reason: String::new() };
-        as_team(&mut world, if is_approved { Command::from(twin) } else { denial.into() }).unwrap();
+        if is_approved {
+            world.done(twin);
+        } else {
+            as_team(&mut world, denial).unwrap();
+        }
         etcd_restore::disconnect(&mut world, &id(1));
         world.done(world::token("own", "c1", "queue", None, 1));
         world.done(enrolment(21, 1, "own"));
@@ -292,6 +308,85 @@ fn events_are_limited_per_node_reason_and_hour() {
     assert_eq!(count(&world, Reason::NodeLocked), 1);
 }
 
+fn bmc_of_d0() -> SetBmc {
+    let identity = SystemIdentity { uuid: facts(MOVED).uuid, serial: facts(MOVED).serial, sku: String::new() };
+    let (address, system, credentials) = (String::new(), String::new(), world::secret(1));
+    let bmc = Some(Bmc { address, system, certificate: digest(1), identity, credentials });
+    SetBmc { cluster: "c2".into(), name: world::name("d0"), bmc }
+}
+
+/// Gives `c2` the node `d0` with a BMC.
+fn add_d0(world: &mut World) {
+    world.done(enrolment(40, MOVED, "queue"));
+    world.done(approval(world, 40, "d0"));
+    world.done(bmc_of_d0());
+}
+
+/// Approves the hardware of `d0` in `c1`, where it begins its join.
+fn move_d0(world: &mut World) {
+    world.done(Enrol { facts: facts(MOVED), ..world::enrol(MOVED, None) });
+    let (cluster, pool) = (Some("c1".into()), Some("workers".into()));
+    world.done(ApproveNode { cluster, pool, alongside: true, force: true, ..approval(world, MOVED, "moved") });
+}
+
+fn power(name: &str, action: PowerAction) -> RequestPower {
+    RequestPower {
+        now: true,
+        allows_quorum_loss: true,
+        ..RequestPower::new("c2".into(), [world::name(name)].into(), action)
+    }
+}
+
+/// Checks whether the leader would send a request to a BMC for `c2`, whose only one is that of `d0`.
+fn sends_to_bmc(state: &State) -> bool {
+    state.power_tasks(&state.clusters[&"c2".into()]).any(|task| state.needs_bmc(task, state.now_ms))
+}
+
+#[test]
+fn binding_is_suspended_by_a_removal_until_a_fleet_administrator_binds_it_again() {
+    let mut world = mk_fleet();
+    add_d0(&mut world);
+    as_team(&mut world, RemoveNode { node: id(40), reason: String::new(), force: true }).unwrap();
+    let refusal = as_team(&mut world, power("d0", PowerAction::Off)).unwrap_err().to_string();
+    assert!(refusal.contains("suspended, because its node was removed"), "{refusal}");
+    assert!(is_outside_scope(&as_team(&mut world, bmc_of_d0())));
+    world.done(bmc_of_d0());
+    as_team(&mut world, power("d0", PowerAction::Off)).unwrap();
+    assert!(sends_to_bmc(&world.state));
+}
+
+#[test]
+fn approval_elsewhere_suspends_a_binding_and_its_pending_request() {
+    let mut world = mk_fleet();
+    add_d0(&mut world);
+    as_team(&mut world, power("d0", PowerAction::Off)).unwrap();
+    move_d0(&mut world);
+    assert!(!sends_to_bmc(&world.state));
+    world.done(RemoveNode { node: id(40), reason: String::new(), force: true });
+    let refusal = world.apply(bmc_of_d0()).unwrap_err().to_string();
+    assert!(refusal.contains("this system is moved of cluster c1"), "{refusal}");
+}
+
+/// Checks whether an agent of `c2` can get the secrets of a job of `c1`, as its own node or as that job's.
+fn releases_foreign_secret(world: &World) -> bool {
+    let state = &world.state;
+    let (c1, c2) = ("c1".into(), "c2".into());
+    let jobs = state.nodes_of(&c1).flat_map(|node| node.jobs.iter().chain(&node.steps).map(move |job| (node, job)));
+    jobs.into_iter().any(|(victim, job)| {
+        state.nodes_of(&c2).any(|agent| {
+            let (attempt, key, caller) = (victim.attempt, agent.identity.key, String::new());
+            let release = Release { node: victim.id.clone(), attempt, job: job.id.clone(), key, caller };
+            let as_own = Release { node: agent.id.clone(), ..release.clone() };
+            // Join steps have the same IDs on all nodes.
+            let is_foreign = |it: &Release| it.node == victim.id || !job.kind.is_step();
+            [release, as_own]
+                .into_iter()
+                .filter(is_foreign)
+                .any(|it| state.clone().apply_command(state.now_ms, it).is_ok())
+        })
+    })
+}
+
 /// Applies one random action of `c2`'s administrator or machines.
 fn attack(world: &mut World, foreign: &[Command], [what, a, b, c]: [u8; 4]) {
     let state = &world.state;
@@ -310,6 +405,11 @@ fn attack(world: &mut World, foreign: &[Command], [what, a, b, c]: [u8; 4]) {
             let approval = approval(world, node.identity.key.0[0], &name);
             ApproveNode { replace, alongside: !replace, force: true, cluster: Some(cluster.into()), ..approval }.into()
         }
+        (6, _) if c % 2 == 0 => {
+            let actions =
+                [PowerAction::On, PowerAction::Off, PowerAction::Cycle, PowerAction::Fence, PowerAction::Provision];
+            power(&name, *pick(&actions, a).unwrap()).into()
+        }
         (6, _) => pick(foreign, a).unwrap().clone(),
         _ => properties::command(state, what / 8 + 22, [a, b, c]),
     };
@@ -321,12 +421,17 @@ proptest! {
 
     #[test]
     #[ignore = "e2e: slow"]
-    fn nothing_from_one_cluster_changes_the_records_of_another(actions in vec(any::<[u8; 4]>(), 1..80)) {
+    fn nothing_from_one_cluster_reaches_the_records_bmcs_or_secrets_of_another(actions in vec(any::<[u8; 4]>(), 1..80)) {
         let mut world = mk_fleet();
+        add_d0(&mut world);
+        move_d0(&mut world);
+        world.done(world::hello(&id(MOVED), facts(MOVED)));
         let (before, foreign) = (victim(&world.state), foreign_commands(&world));
         for action in actions {
             attack(&mut world, &foreign, action);
             prop_assert_eq!(&victim(&world.state), &before);
+            prop_assert!(!sends_to_bmc(&world.state));
         }
+        prop_assert!(!releases_foreign_secret(&world));
     }
 }

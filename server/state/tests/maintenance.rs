@@ -72,7 +72,13 @@ pub(crate) fn steer(action: MaintenanceAction) -> ControlMaintenance {
 }
 
 pub(crate) fn ask(action: NodeAction, node: &NodeId) -> MaintainNodes {
-    MaintainNodes { nodes: [node.clone()].into(), action, drain: DrainOptions::default(), now: false }
+    MaintainNodes {
+        nodes: [node.clone()].into(),
+        action,
+        drain: DrainOptions::default(),
+        now: false,
+        allows_quorum_loss: false,
+    }
 }
 
 fn id(machine: u8) -> NodeId {

@@ -35,6 +35,7 @@ pub(crate) fn sign_in(world: &World, subject: &str, key: u8) -> SignIn {
         user: AddUser { expires_ms: Some(world.now_ms + MINUTE_MS), ..user },
         record: SignInRecord {
             identity: identity(subject),
+            rule: None,
             token: digest(key),
             token_expires_ms: world.now_ms + 30 * MINUTE_MS,
         },
@@ -108,8 +109,10 @@ fn changed_issuer_inherits_neither_sign_ins_in_progress_nor_the_secret_of_anothe
 #[test]
 fn sign_ins_exhaust_neither_the_places_of_other_people_nor_those_of_added_users() {
     let mut world = signed_in();
-    let accepted = (10..60).filter(|key| world.apply(sign_in(&world, "eve", *key)).is_ok()).count();
-    assert_eq!(accepted, limits::SIGN_INS_PER_PERSON_MAX);
+    for key in 10..60 {
+        world.done(sign_in(&world, "eve", key));
+    }
+    assert_eq!(world.state.sign_ins_of(&identity("eve")).count(), limits::SIGN_INS_PER_PERSON_MAX);
     world.done(sign_in(&world, "ann", 4));
     let (next, user) = (sign_in(&world, "ann", 5), world.state.users["oidc.3"].clone());
     world.state.users.extend((0..limits::USERS_MAX).map(|number| (format!("oidc.x{number}"), user.clone())));
@@ -118,6 +121,41 @@ fn sign_ins_exhaust_neither_the_places_of_other_people_nor_those_of_added_users(
         world.state.apply_command(world.now_ms, AddUser::new("root".into(), digest(9), UserRole::Admin)),
         Ok(())
     );
+}
+
+#[test]
+fn further_sign_in_of_a_person_replaces_the_oldest_whose_grants_stay_revocable() {
+    let mut world = signed_in();
+    let added = AddUser { name: "spare".into(), ..sign_in(&world, "ann", 9).user };
+    by(&mut world, "oidc.1", added);
+    for key in (10..).take(limits::SIGN_INS_PER_PERSON_MAX - 1) {
+        world.now_ms += 1;
+        world.done(sign_in(&world, "ann", key));
+    }
+    assert_eq!(active(&world), [2, 3]);
+    assert!(world.state.role_of_user("spare", &digest(9)).is_some());
+    world.done(refusal("ann"));
+    assert_eq!(world.state.role_of_user("spare", &digest(9)), None);
+}
+
+#[test]
+fn pipelines_of_one_rule_share_their_limits_whatever_their_subjects() {
+    let mut world = signed_in();
+    let job = |world: &World, rule: u8, key: u8| {
+        let mut job = sign_in(world, &format!("environment:{key}"), key);
+        job.record.rule = Some(digest(rule));
+        job
+    };
+    for (rule, key) in [(1, 10), (1, 11), (2, 12)] {
+        world.done(job(&world, rule, key));
+    }
+    let [first, second, other] = ["oidc.10", "oidc.11", "oidc.12"].map(|user| world.state.limited_as(user));
+    assert!(first == second && first != other);
+    let user = world.state.users["oidc.10"].clone();
+    world.state.users.extend((2..limits::SIGN_INS_PER_RULE_MAX).map(|it| (format!("oidc.x{it}"), user.clone())));
+    let (of_full_rule, of_other_rule) = (job(&world, 1, 13), job(&world, 2, 14));
+    assert!(matches!(world.state.apply_command(world.now_ms, of_full_rule), Err(Refusal::Full { .. })));
+    assert_eq!(world.state.apply_command(world.now_ms, of_other_rule), Ok(()));
 }
 
 #[test]

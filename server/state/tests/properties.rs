@@ -163,7 +163,8 @@ fn machine_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
         29 => {
             let generation = known.map_or(1, |node| node.identity.generation) + u64::from(c % 8 == 0);
             let new_key = if c % 4 == 1 { pick(keys(state), b).unwrap_or(key) } else { world::digest(100 + b % 20) };
-            RenewIdentity { node: id, key, generation, new_key, csr: Bytes(vec![b]), device_key: None }.into()
+            let (csr, sealing_key) = (Bytes(vec![b]), Bytes(new_key.0.to_vec()));
+            RenewIdentity { node: id, key, generation, new_key, csr, sealing_key, device_key: None }.into()
         }
         30 => RecordTokenMisuse {
             token: pick(state.enrolment_tokens.keys().chain(state.server_tokens.keys()).cloned(), b)

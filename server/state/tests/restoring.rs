@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use muster_state::{
     Bytes, Digest, NewFleet, NodeId, Phase, Reason, Refusal, RestoreError, Sealed, SecretName, State,
-    command::{ApproveNode, DenyNode, IssueCertificate, LockNode, ReleaseBackup},
-    facts::Facts,
+    command::{ApproveNode, DenyNode, IssueCertificate, LockNode, RecordHello, ReleaseBackup},
+    facts::{Facts, Preflight},
     record::{ApprovalStatus, Certificate, SealedSecret, TokenStatus},
 };
 
 use crate::golden::samples;
-use crate::world::{self, DAY_MS, START_MS, World, coded, digest, enrol, invariants, name, token_proof};
+use crate::world::{self, DAY_MS, START_MS, World, digest, enrol, invariants, name, token_proof};
 
 /// A data key epoch higher than any in `samples::rich`.
 const NEW_EPOCH: u32 = 3;
@@ -182,15 +182,61 @@ impl World {
     }
 }
 
+/// Connects the agent of `id`, which claims this join attempt.
+fn claim_attempt(world: &mut World, id: &NodeId, join_attempt: u16, report: Preflight) {
+    let facts = Facts { join_attempt, ..world.node(id).facts.clone() };
+    world.done(RecordHello { preflight: report, ..world::hello(id, facts) });
+}
+
 #[test]
-fn machine_that_joined_again_after_the_backup_resumes_at_its_own_attempt() {
+fn joined_node_continues_at_the_highest_attempt_that_its_agent_has_claimed() {
     let (mut world, id) = (World::busy(), NodeId::from("01node"));
     world.settle();
+    for claimed in [3, 2] {
+        claim_attempt(&mut world, &id, claimed, Preflight::default());
+        assert_eq!((world.node(&id).attempt, world.node(&id).phase), (3, Phase::Ready));
+    }
+}
+
+#[test]
+fn join_that_a_later_attempt_has_superseded_is_abandoned() {
+    // A machine that has joined repeats its results when the next attempt has the claimed number.
+    for (joined, expected) in [(false, 3), (true, 2)] {
+        let (mut world, id, _) = world::with_joining_worker(World::new());
+        assert!(!world.node(&id).steps.is_empty());
+        claim_attempt(&mut world, &id, 3, Preflight { joined, ..Preflight::default() });
+        assert_eq!((world.node(&id).attempt, world.node(&id).steps.len()), (expected, 0));
+    }
+}
+
+#[test]
+fn pending_machine_claims_keys_and_a_generation_only_for_a_node_that_awaits_approval() {
+    let mut world = World::busy();
+    world.settle();
+    let enrol_ahead = |world: &mut World| {
+        let facts = Facts { was_node: "04node".into(), key_revision: world.now_ms, generation: 9, ..world::facts(9) };
+        world.done(muster_state::command::Enrol { facts, ..enrol(9, None) }).node
+    };
+    let warnings = |world: &World| {
+        Vec::from_iter(world.state.claim_warnings(world::cluster(world)).iter().map(ToString::to_string)).join("\n")
+    };
+    world.now_ms += DAY_MS;
+    enrol_ahead(&mut world);
+    assert_eq!(warnings(&world), "");
     restore(&mut world);
-    let queued = world.enrol_as(1, "01again", 101, None).node;
-    world.state.nodes.get_mut(&queued).unwrap().facts.was_attempt = 3;
-    world.approve(&queued, |_| ()).expect("approved");
-    assert_eq!((world.node(&id).attempt, world.node(&id).phase), (3, Phase::Ready));
+    assert!(warnings(&world).contains("cannot tell whether its keys are stale"), "{}", warnings(&world));
+
+    let machine = enrol_ahead(&mut world);
+    let name = format!("{} (pending approval)", world.node(&"04node".into()).label());
+    for expected in [format!("are stale: {name}"), format!("than Muster has: {name}"), format!("node lock {machine}`")]
+    {
+        assert!(warnings(&world).contains(&expected), "{}", warnings(&world));
+    }
+    let advice = world.state.why_keys_may_be_stale(world::cluster(&world)).unwrap().to_string();
+    assert!(advice.contains("muster cluster restore") && !advice.contains("rotate-ca"), "{advice}");
+    assert_eq!(world.state.why_keys_are_stale(world::cluster(&world)), None);
+    world.done(LockNode { node: machine, reason: String::new() });
+    assert!(!world.state.may_keys_be_stale(world::cluster(&world)));
 }
 
 #[test]
@@ -284,9 +330,9 @@ fn restore_keeps_quarantines_and_denials_but_clears_the_approval_queue() {
     assert!(world.state.nodes.contains_key(&"06node".into()));
     restore(&mut world);
     assert!(!world.state.nodes.contains_key(&"06node".into()), "a machine that waited comes again by itself");
-    assert_eq!(world.enrol(9, None).unwrap_err(), Refusal::Denied(coded("user_reason", &["not ours"])));
+    assert_eq!(world.enrol(9, None).unwrap_err(), Refusal::Denied("not ours".into()));
     let back = world.enrol_as(4, "04again", 104, None).node;
-    assert_eq!(world.approve(&back, |_| ()).unwrap_err(), Refusal::Locked(coded("user_reason", &["copied"])));
+    assert_eq!(world.approve(&back, |_| ()).unwrap_err(), Refusal::Locked("copied".into()));
 }
 
 #[test]

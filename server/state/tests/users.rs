@@ -9,7 +9,7 @@ use muster_state::{
 
 use crate::world::{World, digest, record_server, server_token};
 
-fn add(name: &str, key: u8, role: UserRole) -> AddUser {
+pub(crate) fn add(name: &str, key: u8, role: UserRole) -> AddUser {
     AddUser::new(name.into(), digest(key), role)
 }
 

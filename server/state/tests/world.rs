@@ -372,5 +372,6 @@ pub(crate) fn hello(node: &NodeId, facts: Facts) -> RecordHello {
         job_kinds: JobKinds::EVERY,
         key: None,
         instance: 0,
+        was_taken_over: false,
     }
 }

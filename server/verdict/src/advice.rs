@@ -9,6 +9,9 @@ use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_l
 use crate::maintenance::data_pause;
 use crate::show::{self, cluster_name};
 
+/// Precedes the fix in a condition's message, if only the replicated state can tell which command works.
+const FIX: &str = ". Fix: ";
+
 /// Returns the hint for diagnosing the failing static Pod `component` on `node`.
 pub(super) fn inspect_pod(node: &str, component: &str) -> String {
     let (node, component) = (claim::word(node), claim::word(component));
@@ -23,6 +26,7 @@ pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, con
     let (name, what) = (cluster_name(cluster), headline(cluster, kind, condition));
     // A drift message may quote the values of flags, and problems are copied to support bundles.
     let message = Some(condition.message.as_str()).filter(|message| !message.is_empty() && kind != Type::Drifted);
+    let message = message.and_then(|it| if condition.reason == "StaleKeys" { it.split(FIX).next() } else { Some(it) });
     let reason =
         message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
     let problem_kind = match kind {
@@ -52,7 +56,8 @@ pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> 
         _ if condition.status() == Status::Unknown => format!("the health of {name} is unknown"),
         (Type::CertificatesValid, "Expired") => format!("certificates of {name} have expired{on}"),
         (Type::CertificatesValid, "CAExpired") => format!("a CA of {name} has expired"),
-        (Type::CertificatesValid, "StaleKeys") => format!("Muster has retired keys of {name}"),
+        (Type::CertificatesValid, "KeysExposed") => format!("the new keys of {name} are exposed"),
+        (Type::CertificatesValid, "StaleKeys") => format!("machines of {name} claim later keys than Muster has"),
         (Type::CertificatesValid, "CAExpiring" | "CAExpiresSoon") => format!("a CA of {name} is going to expire"),
         (Type::CertificatesValid, "ManualRenewalDue") => {
             format!("certificates of {nodes} in {name} must be renewed by hand")
@@ -165,11 +170,10 @@ fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: 
             "fix the error that etcd logs. If this member's data is damaged: {}",
             control_planes::removal(known, cluster, node)
         ),
-        (Type::EtcdQuorum, _) => {
+        (Type::EtcdQuorum, _) => format!(
             "start the control planes that are down, and do not reset any of them. Where one runs: \
-             `muster logs NODE --unit etcd`"
-                .to_owned()
-        }
+             `muster logs NODE --unit etcd`; only if most of them are lost for good: `muster cluster restore {name}`"
+        ),
         (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
             "to remove it: {}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
              the machine: `systemctl restart kubelet`",
@@ -270,6 +274,10 @@ fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
              cordoned: `muster node uncordon NAME`"
                 .to_owned()
         }
+        (_, "RolloutDeferred") => format!("to wait for it: `muster wait cluster/{name} --for ready`"),
+        (_, "RolloutBlocked") => {
+            "once the API is available and any named cause is fixed: `muster cluster apply -f FILE`".to_owned()
+        }
         (_, "Restored") => "apply the cluster file again: `muster cluster apply -f FILE`".to_owned(),
         _ => format!("to see what the update waits for: `muster cluster describe {name}`"),
     }
@@ -280,7 +288,10 @@ fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
     let next = match condition.reason.as_str() {
         "CAExpiring" | "CAExpiresSoon" => &format!("replace it: `muster cluster rotate-ca {name}`"),
         "CAExpired" => &format!("replace it without an overlap: `muster cluster rotate-ca {name} --compromised`"),
-        "StaleKeys" => "restore a backup of the fleet from after the rotation (docs/clusters/rotate-ca.md)",
+        "KeysExposed" => &format!(
+            "unlock or remove that node, then replace them again: `muster cluster rotate-ca {name} --compromised`"
+        ),
+        "StaleKeys" => condition.message.split_once(FIX).map_or("", |(_, fix)| fix),
         "ManualRenewalDue" => {
             "to list them: `muster describe node NAME`; have their CA sign new ones (docs/clusters/certificates.md)"
         }

@@ -21,6 +21,8 @@ pub(super) fn problems(known: &FleetView<'_>) -> Vec<Problem> {
         problems.extend(etcd_majority(cluster));
         problems.extend(configuration::problems(known, cluster));
         problems.extend(maintenance::safety_pauses(cluster));
+        problems.extend(maintenance::held_places(known, cluster));
+        problems.extend(maintenance::pending_power_cuts(known, cluster));
         problems.extend(maintenance::problem(known, cluster));
     }
     problems

@@ -31,6 +31,7 @@ pub(super) fn problems(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Problem>
                 return None;
             }
             "NotReported" if is_recent(known, cluster, condition) => return None,
+            "RolloutDeferred" => Severity::Notice,
             "NodesOutdated" if is_recent(known, cluster, condition) => Severity::Notice,
             _ => Severity::Broken,
         };

@@ -50,6 +50,7 @@ fn of_kind(kind: Kind) -> &'static str {
             "Muster can neither check nor maintain a disconnected machine"
         }
         Kind::Locked => "Muster gives a locked machine no job and no certificate",
+        Kind::SecretsWithheld => "its join, updates and CA rotations wait",
         Kind::Rebooting | Kind::NodeMissing | Kind::KubeletDown | Kind::NotReady | Kind::NoNetworkPlugin => {
             "no Pod is scheduled on an affected Node"
         }

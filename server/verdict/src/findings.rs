@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use muster_cluster::claim;
-use muster_cluster::facts::{CLUSTER_MEMBER, DISK_DEGRADED, Finding, KUBELET_CERTIFICATE, KUBELET_DOWN, WAS_RESET};
+use muster_cluster::facts::{
+    CLUSTER_MEMBER, DISK_DEGRADED, FOREIGN_CA, Finding, KUBELET_CERTIFICATE, KUBELET_DOWN, WAS_RESET,
+};
 use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use muster_cluster::requirements::NOT_CHECKED;
 use muster_proto::admin::v1::{FixStep, Node, node_maintenance::Step};
@@ -14,7 +16,7 @@ use super::{FleetView, Kind, Problem, Severity, maintenance, show, truncated_lis
 
 /// The checks whose failure breaks a joined node now, each with a description and its effect. Others
 /// are notices.
-const BREAKING: [(&[&str], &str, &str); 13] = [
+const BREAKING: [(&[&str], &str, &str); 14] = [
     (&["CniBinaries", "CniDirectory"], "the container runtime does not find the CNI binaries", NO_NETWORK),
     (&["CniLeftovers"], "an older CNI configuration hides the current one", NO_NETWORK),
     (&["CniConfiguration"], "the CNI configuration is invalid", NO_NETWORK),
@@ -32,6 +34,7 @@ const BREAKING: [(&[&str], &str, &str); 13] = [
     ),
     (&["ImageImport"], "the bundle's images cannot be imported", "add-ons wait for the images"),
     (&[KUBELET_CERTIFICATE], "the kubelet has no valid certificate", "the kubelet cannot reach the API"),
+    (&[FOREIGN_CA], "the kubelet does not trust the cluster's CA", "the kubelet cannot reach the API"),
 ];
 const NO_NETWORK: &str = "new Pods may get no network";
 const NO_PODS: &str = "Pods cannot start or keep running";
@@ -59,7 +62,7 @@ fn cause(node: &Node, kind: Kind) -> Option<&Finding> {
         Kind::PreflightFailing => finding.fatal,
         Kind::Adoption => finding.check == CLUSTER_MEMBER,
         Kind::KubeletDown => finding.check == KUBELET_DOWN,
-        Kind::NotReady => [WAS_RESET, KUBELET_CERTIFICATE].contains(&finding.check.as_str()),
+        Kind::NotReady => [WAS_RESET, KUBELET_CERTIFICATE, FOREIGN_CA].contains(&finding.check.as_str()),
         _ => false,
     })
 }

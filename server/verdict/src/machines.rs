@@ -39,7 +39,12 @@ pub(super) fn evaluate(known: &FleetView<'_>) -> (Vec<String>, Vec<Problem>) {
     let (mut rebooted, mut failing): (Vec<&Node>, _) = (Vec::new(), findings::Failing::default());
     for node in &known.nodes {
         let kind = kind(known, node, expecting_plugin.contains(&node.cluster));
-        let is_broken = failing.add(known, node, kind);
+        // This is reported beside any other problem, even of a disconnected machine.
+        let is_withheld = !node.secrets_withheld.is_empty() && !show::is_being_removed(node);
+        if is_withheld {
+            kinds.entry(Kind::SecretsWithheld).or_default().push(node);
+        }
+        let is_broken = failing.add(known, node, kind) || is_withheld;
         let state = match (kind, node.phase()) {
             _ if node.disconnected.is_some() => MachineState::Disconnection,
             (Some(kind), _) => {
@@ -155,7 +160,9 @@ fn waits_for_cluster_file(known: &FleetView<'_>, node: &Node) -> bool {
     let own = known.clusters.iter().find(|cluster| show::cluster_name(cluster) == node.cluster);
     let applied = own.and_then(|it| show::find_condition(&it.conditions, ClusterCondition::ConfigurationApplied));
     node.role == muster_cluster::Role::ControlPlane.word()
-        && applied.is_some_and(|it| ["RolloutCancelled", "Restored", "NodesAhead"].contains(&it.reason.as_str()))
+        && applied.is_some_and(|it| {
+            ["RolloutCancelled", "RolloutBlocked", "Restored", "NodesAhead"].contains(&it.reason.as_str())
+        })
 }
 
 fn is_node_deleted(node: &Node) -> bool {
@@ -196,6 +203,7 @@ fn problem_phrases(kind: Kind) -> (&'static str, &'static str) {
         Kind::Approval => ("waits for approval", "wait for approval"),
         Kind::Adoption => ("waits for adoption", "wait for adoption"),
         Kind::Locked => ("is locked", "are locked"),
+        Kind::SecretsWithheld => ("gets no secrets", "get no secrets"),
         Kind::Failed => ("has failed to join", "have failed to join"),
         Kind::InstallFailing => ("has a blocked installation", "have blocked installations"),
         Kind::PreflightFailing => ("fails preflight checks", "fail preflight checks"),
@@ -226,6 +234,14 @@ fn next(known: &FleetView<'_>, kind: Kind, node: &Node) -> String {
                 "to read its log: `muster logs {name} --unit kubelet`; once the cause is fixed, on the machine: `systemctl restart kubelet`"
             )
         }
+        Kind::Locked if node.keys_contested => {
+            format!(
+                "to read the new fingerprint, on the real machine: `muster-agent console`; then: `muster node unlock {name} --fingerprint FINGERPRINT`"
+            )
+        }
+        Kind::SecretsWithheld => {
+            format!("check the machine and `muster events`; if this is expected: `muster node unlock {name}`")
+        }
         Kind::Locked => format!("`muster describe node {name}`; if this is expected: `muster node unlock {name}`"),
         _ if !node.next.is_empty() => format!("`{}`", node.next),
         _ => format!("`muster describe node {name}`"),
@@ -236,7 +252,8 @@ fn machine_problem(known: &FleetView<'_>, kind: Kind, node: &Node) -> Problem {
     let name = display_name(node);
     let time = if kind == Kind::Stuck { duration_suffix(in_phase_s(known, node)) } else { String::new() };
     let what = format!("{name} {}{time}", problem_phrases(kind).0);
-    let problem = Problem::new(kind, &name, &what, show::phase_reason(node), &next(known, kind, node));
+    let reason = if kind == Kind::SecretsWithheld { &node.secrets_withheld } else { show::phase_reason(node) };
+    let problem = Problem::new(kind, &name, &what, reason, &next(known, kind, node));
     let severity = if matches!(kind, Kind::Approval | Kind::Adoption) { Severity::Decide } else { Severity::Broken };
     let problem = Problem { severity: severity.into(), nodes: vec![node.id.clone()], ..problem };
     findings::explain(problem, node)

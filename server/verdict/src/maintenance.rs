@@ -2,10 +2,10 @@
 //! that is normal while they run.
 
 use muster_cluster::release::VersionNumbers;
-use muster_proto::admin::v1::{Cluster, Node, SafetyPause, node_maintenance::Step};
+use muster_proto::admin::v1::{Cluster, HeldPlace, Node, PendingPowerCut, SafetyPause, node_maintenance::Step};
 
 use crate::show::{self, cluster_name};
-use crate::{FleetView, Kind, Problem, Severity, duration_suffix};
+use crate::{FleetView, Kind, Problem, Severity, control_planes, duration_suffix, expiry, truncated_list};
 
 /// Seconds without progress after which maintenance needs attention.
 const STALL_THRESHOLD_S: i64 = 30 * 60;
@@ -25,6 +25,48 @@ pub(crate) fn safety_pauses(cluster: &Cluster) -> impl Iterator<Item = Problem> 
         let what = format!("Muster has paused {name} ({})", pause.reason);
         Problem::new(Kind::SafetyPause, &name, &what, &pause.message, &pause.next)
     })
+}
+
+/// Returns a problem for each name that has not returned to its pool. It is a notice while its work continues.
+pub(crate) fn held_places(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Problem> {
+    let name = cluster_name(cluster);
+    let describe = |place: &HeldPlace| {
+        let HeldPlace { node_name, pool, cause, message, .. } = place;
+        let duration = duration_suffix(known.since(place.since.as_ref()));
+        let what = format!(
+            "{node_name} has not returned from its {cause}{duration}, and holds a place of pool {pool} in {name}"
+        );
+        let is_fenced = control_planes::node_of(known, cluster, node_name).map(|node| node.fenced);
+        let power_on = if cause == "power cut" && place.overdue && is_fenced == Some(false) {
+            format!("if it is off: `muster node power on {node_name} --cluster {name}`; ")
+        } else {
+            String::new()
+        };
+        let fix = format!(
+            "{power_on}if it will not return, let the pool's maintenance continue without it: `muster node release {node_name} \
+             --cluster {name}`"
+        );
+        let severity = if place.overdue { Severity::Broken } else { Severity::Notice };
+        Problem { severity: severity.into(), ..Problem::new(Kind::MaintenanceWaiting, &name, &what, message, &fix) }
+    };
+    cluster.maintenance.iter().flat_map(|maintenance| &maintenance.held_places).map(describe).collect()
+}
+
+/// Returns a notice for each operation that will cut the power of machines once the policy allows it.
+pub(crate) fn pending_power_cuts(known: &FleetView<'_>, cluster: &Cluster) -> Vec<Problem> {
+    let name = cluster_name(cluster);
+    let all = cluster.maintenance.as_ref().map_or(&[][..], |maintenance| &maintenance.pending_power_cuts);
+    let describe = |cuts: &[PendingPowerCut]| {
+        let PendingPowerCut { operation, message, expires, .. } = &cuts[0];
+        let nodes = truncated_list(cuts.iter().map(|cut| cut.node_name.as_str()));
+        let what = format!("{operation} waits to cut the power of {nodes} in {name}");
+        let left = expires.as_ref().map(|at| format!("; the request {}", expiry(-known.since(Some(at)))));
+        let reason = format!("{message}{}", left.unwrap_or_default());
+        let fix = format!("to withdraw it: `muster operation cancel {operation}`");
+        let problem = Problem::new(Kind::MaintenanceWaiting, &name, &what, &reason, &fix);
+        Problem { severity: Severity::Notice.into(), ..problem }
+    };
+    all.chunk_by(|one, next| one.operation == next.operation).map(describe).collect()
 }
 
 pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Problem> {
@@ -60,6 +102,12 @@ pub(crate) fn problem(known: &FleetView<'_>, cluster: &Cluster) -> Option<Proble
         let what = format!("the {work} of {name} has made no progress{}", duration_suffix(seconds));
         let next = format!("resolve what it is waiting for. To list the blockers: `muster cluster describe {name}`");
         return Some(Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.waits.join("; "), &next));
+    }
+    if !maintenance.key_removal.is_empty() {
+        let what = format!("an encryption key is being removed from a control plane of {name}");
+        let next = format!("to see the progress: `muster cluster describe {name}`");
+        let removal = Problem::new(Kind::MaintenanceWaiting, &name, &what, &maintenance.key_removal, &next);
+        return Some(Problem { severity: Severity::Notice.into(), ..removal });
     }
     let (what, next) = (format!("the {work} of {name} is paused"), format!("`muster cluster resume {name}`"));
     let paused = Problem::new(Kind::MaintenanceWaiting, &name, &what, "no further machine is taken down", &next);

@@ -93,7 +93,7 @@ pub fn phase_reason(node: &Node) -> &str {
         _ => return in_maintenance(node).unwrap_or(&node.message),
     };
     match node.message.rsplit_once(separator) {
-        Some((reason, last)) if last.contains(&format!("{}`", node.id)) => reason,
+        Some((reason, last)) if last.contains(&format!("{}`", node.id)) || node.keys_contested => reason,
         _ => &node.message,
     }
 }

@@ -142,7 +142,7 @@ impl User {
 
     fn node(&self, watcher: usize, reason: String) -> Result<NodeRequest> {
         let node = self.nodes.get(watcher).context("no such node")?.clone();
-        Ok(NodeRequest { request_id: self.request_id().1, node, reason, force: false })
+        Ok(NodeRequest { request_id: self.request_id().1, node, reason, ..NodeRequest::default() })
     }
 }
 

@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result};
 use muster_proto::enrolment::v1::Issued;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_proto::join::v1::{RenewRequest, RenewResponse};
-use muster_trust::TlsIdentity;
+use muster_trust::{TlsIdentity, sealing::SealingPrivateKey};
 use rcgen::KeyPair;
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
@@ -65,7 +65,10 @@ impl Certified {
     /// See [`Certified::renew`].
     pub async fn renew_with(&self, server: &Server, csr_der: Vec<u8>) -> Result<Result<RenewResponse, tonic::Status>> {
         let channel = connect(server, Listener::Nodes, Some(self.tls())).await?;
-        let request = RenewRequest { csr_der, generation: self.generation, device_key: None };
+        // A repeated request must have the same sealing key. No test opens a payload with it.
+        let sealing = SealingPrivateKey::from_bytes(&[self.generation.to_le_bytes(); 4].concat())?;
+        let sealing_public_key = sealing.public().as_bytes().to_vec();
+        let request = RenewRequest { csr_der, generation: self.generation, device_key: None, sealing_public_key };
         let mut client = JoinServiceClient::new(channel);
         let answer = with_timeout("a renewal", client.renew(request)).await?;
         Ok(answer.map(tonic::Response::into_inner))

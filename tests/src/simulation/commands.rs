@@ -235,6 +235,7 @@ fn lock(number: u32) -> Vec<Command> {
             stream: None,
             key: None,
             instance: 0,
+            was_taken_over: false,
         };
         commands.push(hello.into());
         commands.push(EvaluatePreflight { node: id, revision: 1, problem: String::new() }.into());

@@ -14,3 +14,4 @@ mod floods;
 mod idle_connections;
 mod partitions;
 mod power_cut;
+mod user_limits;

@@ -13,7 +13,7 @@ const LAYERS: [&str; 7] = [
     "url preflight instruction report identity device_key facts settings",
     "clients",
     "jobs jobs::deadline jobs::kubeadm jobs::artifact jobs::virtual_ip jobs::reboot jobs::os_updates \
-     jobs::configuration jobs::preflight jobs::reset jobs::join jobs::update jobs::certificate_renewal jobs::etcd_backup jobs::restore \
+     jobs::configuration jobs::preflight jobs::reset jobs::update jobs::join jobs::certificate_renewal jobs::etcd_backup jobs::restore \
      jobs::os_install jobs::self_update",
     "executor",
     "session",

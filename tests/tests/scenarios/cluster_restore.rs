@@ -1,8 +1,10 @@
 //! Tests `muster cluster restore` with real servers and agents on simulated machines.
 
 use std::fs;
+use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use muster_tests::disk::copy_tree;
 use muster_tests::{ClusterFile, LONG_TIMEOUT, Machine, Server, Terminal, eventually};
 
 const RESTORE: [&str; 4] = ["cluster", "restore", "prod", "--yes"];
@@ -88,5 +90,82 @@ fn lost_cluster_is_restored_on_a_pending_machine_and_a_returning_control_plane_i
 
     old[0].run_with_saved_config()?;
     old[0].wait_log(LONG_TIMEOUT, &["the cluster was restored without this node"])?;
+    Ok(())
+}
+
+/// Replaces the directory `to` with a copy of `from` while the server is stopped.
+fn copy_while_stopped(server: &mut Server, from: &Path, to: &Path) -> Result<()> {
+    server.stop()?;
+    if to.exists() {
+        fs::remove_dir_all(to)?;
+    }
+    copy_tree(from, to)?;
+    server.start()?;
+    server.wait_ready()
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn control_planes_run_jobs_after_the_server_returns_to_a_time_before_their_restore() -> Result<()> {
+    let mut server = Server::bootstrap()?;
+    let _machines = formed(&server)?;
+    let (data, older) = (server.data_dir(), server.home().join("older"));
+    copy_while_stopped(&mut server, &data, &older)?;
+    wait_until_connected(&server)?;
+    server.done(&[&RESTORE[..], &["--snapshot", "1"]].concat())?;
+
+    copy_while_stopped(&mut server, &older, &data)?;
+    server.wait_for_output(&["status"], &["rolled back"])?;
+    wait_until_connected(&server)?;
+    server.done(&["cluster", "resume", "prod"])?;
+    server.done(&["cluster", "snapshot", "take", "prod", "--timeout", "1m"])?;
+    for name in ["cp1", "cp2"] {
+        server.done(&["node", "restart-kubelet", name, "--yes", "--timeout", "1m"])?;
+    }
+    Ok(())
+}
+
+fn wait_until_connected(server: &Server) -> Result<()> {
+    eventually("all agents are connected", LONG_TIMEOUT, || {
+        let nodes = server.nodes().map_err(|error| format!("{error:#}"))?;
+        if nodes.iter().all(|node| node["connected"] == true) { Ok(()) } else { Err(format!("{nodes:?}")) }
+    })
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn worker_that_claims_later_keys_is_named_but_cannot_block_a_restore() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let file = ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]);
+    let lines = file.pool("worker", "worker", "bound", &["w1"]).apply(&server)?;
+    let [mut plane, mut worker, mut empty] = [server.machine("cp1")?, server.machine("w1")?, server.machine("empty")?];
+    plane.paste(&lines[0].line, "")?;
+    worker.paste(&lines[1].line, "")?;
+    server.done(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
+    server.done(&["wait", "cluster/prod", "--for", "condition=EtcdQuorum", "--timeout", "2m"])?;
+    server.done(&["cluster", "snapshot", "take", "prod"])?;
+    plane.report_fault(&server, "ApiServerDown EtcdNoQuorum")?;
+    plane.kill()?;
+    empty.run(&server.endpoint()?, None, &[])?;
+    server.done(&["wait", "node/empty", "--for", "phase=PendingApproval", "--timeout", "1m"])?;
+    let plan = || {
+        let options = ["--snapshot", "1", "--on", "empty", "--powered-off", "cp1", "--dry-run"];
+        server.done(&[&RESTORE[..], &options].concat())
+    };
+    ensure!(!plan()?.contains("stale"));
+
+    worker.kill()?;
+    let pki = serde_json::json!({ "control_plane": 0, "kubelet": 4_000_000_000_000_u64 });
+    let versions = serde_json::json!({ "kubelet": "", "api_server": "", "has_new_etcd": false, "pki": pki });
+    fs::write(worker.state_dir().join("simulator.versions"), versions.to_string())?;
+    worker.run_with_saved_config()?;
+    server.wait_for_output(&["get", "clusters", "prod", "-o", "json"], &["StaleKeys"])?;
+    let claimed = plan()?;
+    ensure!(claimed.contains("keys are stale: w1") && claimed.contains("all are replaced"), "{claimed}");
+
+    let lock = claimed.split('`').find_map(|command| command.strip_prefix("muster node lock "));
+    server.done(&["node", "lock", lock.context("the plan offers no lock")?])?;
+    let withdrawn = plan()?;
+    ensure!(!withdrawn.contains("stale") && !withdrawn.contains("all are replaced"), "{withdrawn}");
     Ok(())
 }

@@ -119,6 +119,8 @@ fn compromised_voter_cannot_control_machines_or_other_servers_after_it_is_remove
             other => Err(format!("{other:?}")),
         }
     })?;
+    let planted = fleet.servers[2].home().join("planted").display().to_string();
+    fleet.servers[2].done(&["user", "add", "planted", "--role=admin", "--to", &planted, "--server", &url])?;
     fleet.servers[2].kill()?;
 
     // Follow the procedure for a compromised voter.
@@ -126,6 +128,10 @@ fn compromised_voter_cannot_control_machines_or_other_servers_after_it_is_remove
     let refused = fleet.servers[2].muster(&["status", "--server", &url])?;
     ensure!(refused.code != 0 && refused.stderr.contains("it was revoked"), "{refused:?}");
     fleet.run_ok(&["ca", "rotate"])?;
+    let listed = fleet.muster(&["ca", "finish"])?.stdout;
+    ensure!(listed.lines().any(|row| row.contains("user/planted") && row.contains("server-3")), "{listed}");
+    let revoked = fleet.run_ok(&["user", "revoke", "server-3", "--with-grants", "--yes"])?;
+    ensure!(revoked.contains("user/planted revoked"), "{revoked}");
     eventually("all clients follow the rotation", LONG_TIMEOUT, || match fleet.muster(&["ca", "finish", "--yes"]) {
         Ok(done) if done.code == 0 => Ok(()),
         other => Err(format!("{other:?}")),

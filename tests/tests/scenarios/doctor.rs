@@ -57,8 +57,8 @@ struct Fixture {
     fleet: Fleet,
     lines: Vec<Enrolment>,
     machines: Vec<Machine>,
-    /// Directories of the unpacked support bundles.
-    archives: Vec<PathBuf>,
+    /// The directory of the unpacked support bundle.
+    archive: PathBuf,
 }
 
 fn collect() -> Result<Fixture> {
@@ -75,8 +75,8 @@ fn collect() -> Result<Fixture> {
     fleet.run_ok(&["wait", "cluster/prod", "--for", "control-planes=1,workers=1", "--timeout", "2m"])?;
     fleet.servers[1].stop()?;
     check_stopped_server_is_reported(&fleet)?;
-    let archives = vec![support(&fleet, "plain", &[])?, support(&fleet, "hidden", &["--anonymous"])?];
-    Ok(Fixture { fleet, lines, machines, archives })
+    let archive = support(&fleet)?;
+    Ok(Fixture { fleet, lines, machines, archive })
 }
 
 fn check_stopped_server_is_reported(fleet: &Fleet) -> Result<()> {
@@ -98,12 +98,12 @@ fn check_stopped_server_is_reported(fleet: &Fleet) -> Result<()> {
 }
 
 /// Creates, unpacks and checks a support bundle. Returns its directory.
-fn support(fleet: &Fleet, name: &str, options: &[&str]) -> Result<PathBuf> {
+fn support(fleet: &Fleet) -> Result<PathBuf> {
     let home = fleet.servers[0].home();
-    let (path, directory) = (home.join(format!("{name}.tar.gz")), home.join(name));
+    let (path, directory) = (home.join("bundle.tar.gz"), home.join("bundle"));
     let (file, log) = (path.display().to_string(), fleet.servers[0].log_file().display().to_string());
     let settings = fleet.servers[0].settings_file().display().to_string();
-    let args = [&["support", &file, "--settings", &settings, "--log-file", &log][..], options].concat();
+    let args = ["support", &file, "--settings", &settings, "--log-file", &log];
     let printed = fleet.run_ok(&args)?;
     assert_eq!(fs::metadata(&path)?.permissions().mode() & 0o777, 0o600);
     let again = fleet.muster(&args)?;
@@ -156,15 +156,11 @@ async fn support_bundle_contains_no_secrets() -> Result<()> {
     fixture.fleet.servers[0].kill()?;
     let inventory = inventory(&fixture).await?;
     assert!(inventory.len() > 10, "only {} secrets are known", inventory.len());
-    let archives: Vec<&Path> = fixture.archives.iter().map(PathBuf::as_path).collect();
-    assert_eq!(inventory.scan(&archives)?, [], "of {} secrets", inventory.len());
+    assert_eq!(inventory.scan(&[fixture.archive.as_path()])?, [], "of {} secrets", inventory.len());
 
-    let (plain, hidden) = (texts(archives[0])?, texts(archives[1])?);
-    for name in ["cp-1", "worker-1", "prod.example"] {
-        assert!(plain.contains(name), "{name} is missing from the plain bundle");
-        assert!(!hidden.contains(name), "{name} is in the anonymous bundle");
+    let text = texts(&fixture.archive)?;
+    for expected in ["cp-1", "worker-1", "prod.example", "The bundle is not anonymous"] {
+        assert!(text.contains(expected), "{expected} is missing from the bundle");
     }
-    let legend = fs::read_to_string(fixture.fleet.servers[0].home().join("hidden.tar.gz.names"))?;
-    assert!(legend.lines().any(|line| line.ends_with(" = worker-1")), "{legend}");
     Ok(())
 }

@@ -1,14 +1,13 @@
-//! Tests user-supplied text: cluster specs must not contain secrets, and anonymous support bundles
-//! must not contain names or reasons.
+//! Tests that cluster specs cannot contain secrets.
 
 use std::fs;
 use std::process::Command;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use muster_proto::AdminClient;
 use muster_proto::admin::v1::{ApplyClusterRequest, ClusterSpec, CreateClusterRequest, ImportClusterRequest, PkiFile};
 use muster_tests::Server;
-use muster_tests::raw::{Applicant, EnrolmentOutcome, Listener, connect, user};
+use muster_tests::raw::{Listener, connect, user};
 use muster_tests::repository::root;
 use serde_json::json;
 
@@ -69,30 +68,5 @@ fn cli_reports_the_line_number_of_a_secret_without_printing_the_secret() -> Resu
         "{output:?}"
     );
     assert!(!output.stderr.contains("hunter2"), "{output:?}");
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "e2e: slow"]
-async fn anonymous_support_bundle_omits_inventory_details_and_reasons_entered_by_users() -> Result<()> {
-    let server = Server::bootstrap()?;
-    for name in ["prod", "gone"] {
-        let output = server.muster_with(&["cluster", "apply", "-f", "-"], &FILE.replace("prod", name))?;
-        assert_eq!(output.code, 0, "{output:?}");
-    }
-    server.done(&["cluster", "delete", "gone", "--yes", "--reason", "inner customer has left"])?;
-    server.done(&["token", "create", "--pool", "worker", "--selector", "asset=inner-asset"])?;
-    for action in ["deny", "lock", "remove"] {
-        let machine = Applicant::new(&format!("to-{action}"))?;
-        let EnrolmentOutcome::Pending(pending) = machine.enrol(&server, "").await? else { bail!("it does not wait") };
-        let reason = format!("inner Ann: \"{action} it\"; password=hunter2 (inner room)");
-        server.done(&["node", action, &pending.node_id, "--yes", "--reason", &reason])?;
-        machine.enrol(&server, "").await?;
-    }
-    let [file, log] = [server.home().join("a.tar.gz"), server.log_file()].map(|path| path.display().to_string());
-    server.done(&["support", &file, "--anonymous", "--log-file", &log])?;
-    let text = String::from_utf8(Command::new("tar").args(["-xzOf", &file]).output()?.stdout)?;
-    let left: Vec<&str> = text.lines().filter(|line| line.contains("inner")).collect();
-    assert!(left.is_empty() && text.contains("NodeDenied") && text.contains("reason-1"), "{left:#?}");
     Ok(())
 }

@@ -163,3 +163,102 @@ fn cluster_file_cannot_name_a_file_outside_its_directory_without_the_flag() -> R
     }
     Ok(())
 }
+
+#[test]
+fn cluster_file_cannot_name_an_outside_file_through_a_path_that_cannot_be_resolved() -> Result<()> {
+    let (server, directory, elsewhere) = (Server::bootstrap()?, tempfile::tempdir()?, tempfile::tempdir()?);
+    let (path, key) = (directory.path().join("cluster.yaml"), elsewhere.path().join("key"));
+    std::fs::write(&key, "apiVersion: v1\nkind: Namespace\nmetadata: { name: key }\n")?;
+    // The kernel follows these links, but their absolute path exceeds PATH_MAX.
+    let deep = vec!["d".repeat(254); 16].join("/");
+    let script = r#"mkdir -p "$1" chart && ln -s "$2" "$1/link" && ln -s "$1/link" long && ln -s ../long chart/long"#;
+    let mut shell = std::process::Command::new("sh");
+    ensure!(shell.args(["-c", script, "sh", &deep]).arg(&key).current_dir(directory.path()).status()?.success());
+    ensure!(std::fs::read(directory.path().join("long"))? == std::fs::read(&key)?);
+    let head = ClusterFile::new("dev").pool("cp", "control-plane", "bound", &[]).text();
+    for field in [
+        "files: [{ path: /etc/kubernetes/files/key, source: long }]",
+        "host: { proxy: { url: 'http://proxy.example', username: a, passwordFile: long } }",
+        "addons: [{ name: a, files: [long] }]",
+        "addons: [{ name: a, chart: chart }]",
+    ] {
+        std::fs::write(&path, format!("{head}  {field}\n"))?;
+        for command in ["apply", "validate"] {
+            let refused = server.muster(&["cluster", command, "-f", &path.to_string_lossy()])?;
+            ensure!(refused.code != 0 && refused.stderr.contains("long: File name too long"), "{field}: {refused:?}");
+        }
+    }
+    Ok(())
+}
+
+/// Returns host settings that have `value` at each place where `valid` is allowed.
+fn host_settings_with(valid: &str, value: &str) -> Vec<Value> {
+    let ethernet = |fields: Value| json!({ "network": { "ethernets": { "eth0": fields } } });
+    match valid {
+        "a.example.org" => vec![
+            json!({ "registries": [{ "name": value }] }),
+            json!({ "timeServers": [value] }),
+            json!({ "proxy": { "url": "http://p.example.org", "noProxy": [value] } }),
+            ethernet(json!({ "nameservers": { "search": [value] } })),
+        ],
+        "https://a.example.org" => vec![
+            json!({ "registries": [{ "name": "docker.io", "mirrors": [value] }] }),
+            json!({ "proxy": { "url": value } }),
+        ],
+        "dummy" => vec![
+            json!({ "kernelModules": [value] }),
+            json!({ "packages": [value] }),
+            json!({ "network": { "ethernets": { value: { "dhcp4": true } } } }),
+            ethernet(json!({ "match": { "driver": value } })),
+            ethernet(json!({ "match": { "name": value } })),
+        ],
+        "vm.swappiness" => vec![json!({ "sysctls": { value: 1 } })],
+        _ => vec![ethernet(json!({ "addresses": [value] }))],
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_host_setting_adds_a_line_an_option_or_a_path() -> Result<()> {
+    let server = Server::bootstrap()?;
+    let client = AdminClient::new(connect(&server, Listener::Users, Some(user(&server)?)).await?);
+    let try_out = async |host: &Value| -> Result<Option<tonic::Status>> {
+        let kubernetes = json!({ "version": "v1.34.3", "endpoint": "k8s.dev:6443" });
+        let spec = Some(serde_json::from_value(json!({ "name": "dev", "kubernetes": kubernetes, "host": host }))?);
+        let request = ApplyClusterRequest { request_id: "a".into(), spec, dry_run: true, ..Default::default() };
+        Ok(client.clusters().apply_cluster(request).await.err())
+    };
+    let key = format!("ssh-ed25519 {:A<68}", "AAAAC3NzaC1lZDI1NTE5AAAAI");
+    let keys = [
+        format!("command=\"x\" {key}"),
+        format!("{key}\n{key}"),
+        format!("{key} a\rb"),
+        format!("cert-authority {key}"),
+    ];
+    let commands = ["kernel.core_pattern", "kernel/modprobe", "kernel.hotplug", "kernel.*", "fs/binfmt_misc/register"];
+    let mut hostile = vec![
+        json!({ "sysctls": { "vm.swappiness": "1\nx = 1" } }),
+        json!({ "network": { "wifis": {} } }),
+        json!({ "network": { "renderer": "NetworkManager" } }),
+        json!({ "network": { "ethernets": { "eth0": { "set-name": "x" } } } }),
+    ];
+    hostile.extend(keys.map(|key| json!({ "sshKeys": [key] })));
+    hostile.extend(commands.map(|name| json!({ "sysctls": { name: "x" } })));
+    hostile.extend(["a-", "a.deb", "kubelet"].map(|name| json!({ "packages": [name] })));
+    for valid in ["a.example.org", "https://a.example.org", "dummy", "vm.swappiness", "192.0.2.5/24"] {
+        for host in host_settings_with(valid, valid) {
+            let refusal = try_out(&host).await?;
+            ensure!(refusal.is_none(), "{host}: {refusal:?}");
+        }
+        let ends = ["\nx", "\rx", "\0", " x", "\"", "'", "\\", "/../x", ";x", "$x", "%h", ",x", "=1", "\u{2028}x"];
+        let values = ends.iter().map(|end| format!("{valid}{end}")).chain([format!("-{valid}"), format!("../{valid}")]);
+        hostile.extend(values.flat_map(|value| host_settings_with(valid, &value)));
+    }
+    for host in &hostile {
+        let refusal = try_out(host).await?.with_context(|| format!("{host} was accepted"))?;
+        ensure!(
+            refusal.code() == tonic::Code::InvalidArgument && refusal.message().contains("host"),
+            "{host}: {refusal}"
+        );
+    }
+    Ok(())
+}

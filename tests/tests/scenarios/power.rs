@@ -1,6 +1,7 @@
 //! Tests power control, fencing and provisioning with the real binaries, against fake BMCs.
 
 mod bmc;
+mod passwords;
 
 use anyhow::{Result, ensure};
 use muster_tests::{Fleet, LONG_TIMEOUT, Output, eventually};
@@ -228,5 +229,23 @@ fn leader_that_is_frozen_after_it_committed_a_power_off_sends_nothing_when_it_re
     fleet.run_ok(&["operation", "wait", "op-2"])?;
     fleet.settle()?;
     ensure!(bmc.machine().resets == ["ForceOff", "On"], "{:?}", bmc.machine());
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: slow"]
+fn bmc_of_a_removed_node_is_not_used_until_it_is_bound_again() -> Result<()> {
+    let fleet = Fleet::of(1)?;
+    let (_machines, _) = form_cluster(&fleet, &["cp"], &["w1"], 0)?;
+    let bmc = bind(&fleet, "w1", Vendor::Generic)?;
+    bmc.machine().is_on = true;
+    fleet.run_ok(&["node", "remove", "w1", "--yes"])?;
+    let logins = bmc.machine().logins;
+    expect_failure(&fleet.muster(&["node", "power", "off", "w1", "--now", "--yes"])?, "muster node bmc bind w1")?;
+    expect_failure(&fleet.muster(&["node", "power", "status"])?, "suspended")?;
+    ensure!(bmc.machine().logins == logins);
+    ensure!(try_bind(&fleet, "w1", &bmc, &["--yes"])?.code == 0);
+    fleet.run_ok(&["node", "power", "off", "w1", "--yes"])?;
+    ensure!(!bmc.machine().is_on);
     Ok(())
 }

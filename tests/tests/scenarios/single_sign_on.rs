@@ -1,29 +1,36 @@
 //! Tests sign-ins against a real OpenID Connect provider, with headless Chromium for people.
 
 use std::fs;
+use std::net::Ipv4Addr;
 
 use anyhow::{Context as _, Result, ensure};
+use muster_proto::enrolment::v1::{StartSignInRequest, sign_in_service_client::SignInServiceClient};
+use muster_tests::raw::{self, Listener};
 use muster_tests::{
-    Browser, ClusterFile, MEDIUM_TIMEOUT, OidcProvider, Output, Server, WebCa, eventually, eventually_async,
+    Browser, ClusterFile, HttpsClient, MEDIUM_TIMEOUT, OidcProvider, Output, Server, WebCa, eventually,
+    eventually_async,
 };
 use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 /// A server with the clusters `prod` and `dev`, and a provider.
 struct Site {
     provider: OidcProvider,
     server: Server,
+    web_ca: WebCa,
 }
 
 impl Site {
     fn start() -> Result<Self> {
         let mut server = Server::prepared("debug")?;
-        server.enable_dashboard(&WebCa::new()?)?;
+        let web_ca = WebCa::new()?;
+        server.enable_dashboard(&web_ca)?;
         server.start()?;
         server.wait_ready()?;
         for name in ["prod", "dev"] {
             ClusterFile::new(name).pool("worker", "worker", "approve", &[]).apply(&server)?;
         }
-        Ok(Self { provider: OidcProvider::start(server.home())?, server })
+        Ok(Self { provider: OidcProvider::start(server.home())?, server, web_ca })
     }
 
     fn apply(&self, name: &str, spec: Value, options: &[&str]) -> Result<Output> {
@@ -36,10 +43,9 @@ impl Site {
             { "claims": { "groups": "platform" }, "role": "admin", "fleet": true },
             { "claims": { "groups": "team" }, "role": "viewer", "clusters": ["dev"] },
         ]);
-        prints(
-            &self.apply("corp", json!({ "clientId": client, "scopes": ["groups"], "rules": rules }), options)?,
-            "muster login ",
-        )
+        let spec =
+            json!({ "clientId": client, "scopes": ["groups"], "deviceFlow": client == "confidential", "rules": rules });
+        prints(&self.apply("corp", spec, options)?, "muster login ")
     }
 
     /// Returns the option that selects the client configuration of a device.
@@ -190,11 +196,13 @@ async fn dashboard_button_signs_in_until_the_issuer_is_deleted() -> Result<()> {
     site.admit_people("public", &[])?;
     site.provider.set_groups("ann", "team")?;
     let browser = site.browser().await?;
-    browser.open(&format!("{DASHBOARD}/sign-in/corp")).await?;
+    browser.open(DASHBOARD).await?;
+    browser.press("form[action='/sign-in/corp'] button").await?;
+    shows(&browser, "Sign-in").await?;
     browser.open(&format!("{DASHBOARD}/sign-in/corp/callback?code=other&state=other")).await?;
     shows(&browser, "this browser did not start the sign-in").await?;
     browser.open(DASHBOARD).await?;
-    browser.press("a[href='/sign-in/corp']").await?;
+    browser.press("form[action='/sign-in/corp'] button").await?;
     approve(&browser).await?;
     shows(&browser, "oidc.ann.").await?;
     shows(&browser, "dev").await?;
@@ -207,15 +215,59 @@ async fn dashboard_button_signs_in_until_the_issuer_is_deleted() -> Result<()> {
 
 #[test]
 #[ignore = "e2e: needs oidc-provider"]
+fn another_site_cannot_start_a_sign_in_or_use_up_those_of_its_visitors_address() -> Result<()> {
+    let site = Site::start()?;
+    site.admit_people("public", &[])?;
+    let mut browser = HttpsClient::new(&site.server, 9448, "muster.example.org", &site.web_ca.pem()?)?;
+    // More than the burst of an address.
+    for _ in 0..400 {
+        assert_eq!(browser.get("/sign-in/corp")?.code, 405);
+        assert_eq!(browser.post_from("https://other.example", "/sign-in/corp", &[])?.code, 403);
+    }
+    let started = browser.post("/sign-in/corp", &[])?;
+    ensure!(started.header("refresh").is_some_and(|it| it.contains("code_challenge")), "{started:?}");
+    ensure!(!site.server.log().contains("RateLimited"));
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "e2e: needs oidc-provider"]
+async fn device_flow_is_opt_in_and_many_addresses_share_one_limit_on_requests_to_the_issuer() -> Result<()> {
+    let site = Site::start()?;
+    site.admit_people("public", &[])?;
+    let endpoint = site.server.endpoint()?;
+    fails(&site.on("laptop", &["login", &endpoint.server, "--ca", &endpoint.pin, "--device"])?, "spec.deviceFlow")?;
+    prints(&site.apply("corp", json!({ "clientId": "public", "deviceFlow": true }), &[])?, "applied")?;
+    let mut hosts = JoinSet::new();
+    for number in 1..=32 {
+        let channel =
+            raw::channel_from(Ipv4Addr::new(127, 68, 0, number), &site.server, Listener::Enrolment, None, 1 << 16)?;
+        hosts.spawn(async move {
+            // Each address stays within its own burst.
+            for _ in 0..250 {
+                SignInServiceClient::new(channel.clone()).start_sign_in(StartSignInRequest::default()).await?;
+            }
+            Ok::<_, tonic::Status>(())
+        });
+    }
+    let refused = hosts.join_next().await.context("no host")??.err().context("every request reached the issuer")?;
+    ensure!(refused.message().contains("too many requests to the issuer"), "{refused}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "e2e: needs oidc-provider"]
 fn pipeline_token_is_exchanged_once_and_each_refusal_has_its_reason() -> Result<()> {
     let mut site = Site::start()?;
     let mut rule = json!({ "claims": { "repository_id": "7", "ref_protected": "true" }, "role": "admin" });
     fails(&site.apply("ci", json!({ "rules": [rule] }), &[])?, "fleet: true")?;
     rule["clusters"] = json!(["dev"]);
+    fails(&site.apply("ci", json!({ "rules": [rule] }), &[])?, "needs event_name")?;
+    rule["claims"]["event_name"] = json!("push");
     prints(&site.apply("ci", json!({ "rules": [rule] }), &[])?, "--token-file")?;
     site.admit_people("public", &[])?;
     let audience = site.server.json(&["issuer", "list"])?["items"][0]["audience"].clone();
-    let claims = json!({ "aud": audience, "sub": "repo:a/b", "repository": "a/b", "repository_id": "7", "ref_protected": "true" });
+    let claims = json!({ "aud": audience, "sub": "repo:a/b", "repository": "a/b", "repository_id": "7", "ref_protected": "true", "event_name": "push" });
     let retired = site.provider.token(&claims)?;
     site.provider.rotate_key()?;
     let token = site.provider.token(&claims)?;

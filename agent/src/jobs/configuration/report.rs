@@ -41,9 +41,8 @@ fn check_minor(kubeadm: &str, api_server: &str) -> Result<(), String> {
 }
 
 impl Kubeadm {
-    /// Adds this node's applied configuration (its generation number and digests) and its drift to
-    /// `report`. While an update job is changing files, reports the last known drift.
-    pub(crate) async fn add_configuration_to(&self, report: &mut Preflight) {
+    /// Adds this node's generation, its configuration's digests and its key revisions to `report`.
+    pub(crate) fn add_revisions_to(&self, report: &mut Preflight) {
         let host = self.host.as_ref();
         let mut node = applied(host).unwrap_or_default();
         if let Some((scope, before)) = Transaction::load(host).ok().flatten().and_then(|it| it.applied_before(host)) {
@@ -54,6 +53,13 @@ impl Kubeadm {
         (report.control_plane_digest, report.kubelet_digest) = (node.control_plane.digest, node.kubelet.digest);
         let pki = certificates::revisions(host);
         (report.control_plane_pki, report.kubelet_pki) = (pki.control_plane, pki.kubelet);
+    }
+
+    /// Adds this node's applied configuration (its generation number and digests) and its drift to
+    /// `report`. While an update job is changing files, reports the last known drift.
+    pub(crate) async fn add_configuration_to(&self, report: &mut Preflight) {
+        let host = self.host.as_ref();
+        self.add_revisions_to(report);
         report.api_endpoints = kubeconfigs::endpoints(host);
         let api_server = manifest::parse(&read_text(host, &API.manifest()));
         report.has_encryption_config = manifest::flag(&api_server, encryption::FLAG).is_some();

@@ -134,8 +134,12 @@ pub(crate) fn first_block(pem: &[u8]) -> &[u8] {
 
 /// Checks whether the first CA of the PEM `bundle` has signed `certificate`.
 pub(crate) fn is_signed_by(certificate: &CertificateDer<'_>, bundle: &[u8]) -> bool {
-    let Ok(ca) = CertificateDer::from_pem_slice(bundle) else { return false };
-    match [certificate, &ca].map(|der| x509_parser::parse_x509_certificate(der)) {
+    CertificateDer::from_pem_slice(bundle).is_ok_and(|ca| has_signed(&ca, certificate))
+}
+
+/// Checks whether `ca` has signed `certificate`.
+pub(crate) fn has_signed(ca: &CertificateDer<'_>, certificate: &CertificateDer<'_>) -> bool {
+    match [certificate, ca].map(|der| x509_parser::parse_x509_certificate(der)) {
         [Ok((_, leaf)), Ok((_, ca))] => leaf.verify_signature(Some(ca.public_key())).is_ok(),
         _ => false,
     }

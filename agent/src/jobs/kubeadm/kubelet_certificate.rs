@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::Kubeadm;
 use super::call::{self, CallOutcome};
 use super::cause::Diagnosis;
-use super::certificates::{CertificateInfo, is_signed_by};
+use super::certificates::{CertificateInfo, has_signed, is_signed_by};
 use super::change_detection::KUBELET_CONFIG;
 use super::scrub::Scrubber;
 use crate::host::Host;
@@ -69,6 +69,13 @@ pub(crate) fn fault(host: &dyn Host) -> Option<&'static str> {
     } else {
         has_damaged_serving_key(host).then_some("its kubelet's serving key is damaged")
     }
+}
+
+/// Checks whether the kubelet has a client certificate that none of `cas` has signed.
+pub(crate) fn is_foreign(host: &dyn Host, cas: &[CertificateDer<'_>]) -> bool {
+    let pem = Zeroizing::new(host.read(CURRENT).unwrap_or_default());
+    let is_trusted = |certificate: &CertificateDer<'_>| cas.iter().any(|ca| has_signed(ca, certificate));
+    !cas.is_empty() && CertificateDer::from_pem_slice(&pem).is_ok_and(|certificate| !is_trusted(&certificate))
 }
 
 fn has_other_key(pem: &[u8]) -> bool {

@@ -96,7 +96,7 @@ impl Rig {
         write(&rig.path("proc/sys/kernel/hostname"), "rack7-3\n");
         rig.boot();
         let keyring = Keyring::open(&rig.state_dir).unwrap();
-        keyring.key(1).and(keyring.sealing()).unwrap();
+        keyring.key(1).and(keyring.sealing(1)).unwrap();
         keyring.save_identity(&rig.identity()).unwrap();
         fs::write(rig.state_dir.join("journal.json"), "journal").unwrap();
         rig

@@ -13,6 +13,7 @@ use crate::host::static_pods::API;
 use crate::host::{Host, manifests};
 use crate::jobs::configuration::manifest;
 use crate::jobs::kubeadm::change_detection::{KUBELET_CONFIG, kubelet_flag};
+use crate::jobs::kubeadm::existing_node::pins;
 use crate::jobs::kubeadm::kubelet_certificate;
 use crate::preflight::{Finding, Preflight, Requirements};
 
@@ -57,6 +58,14 @@ fn current_requirements(host: &dyn Host, joined_with: &Requirements) -> Requirem
 fn certificate_finding(host: &dyn Host) -> Option<Finding> {
     let seen = kubelet_certificate::fault(host)?;
     Some(Finding { fatal: true, ..Finding::warning(KUBELET_CERTIFICATE, seen, "wait until Muster has replaced it") })
+}
+
+/// Adds the CAs that the kubelet trusts to `report`, and whether its certificate is from another. That is no
+/// finding by itself, because a cluster may have a separate signer for kubelets.
+pub(super) fn add_kubelet_trust_to(host: &dyn Host, report: &mut Preflight) {
+    let Ok((cas, _)) = api::certificates(host, api::KUBELET) else { return };
+    report.ca_pins = pins(&cas);
+    report.has_foreign_kubelet_certificate = kubelet_certificate::is_foreign(host, &cas);
 }
 
 /// Describes each array in `mdstat`, the content of /proc/mdstat, that lacks a disk.

@@ -2,6 +2,7 @@
 //! same for every pass, and for a node that has missed some. See docs/clusters/rotate-ca.md.
 
 pub(crate) mod files;
+mod signer;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use muster_cluster::Cause;
@@ -73,6 +74,10 @@ impl Upgrade<'_> {
         let reissued = Box::pin(self.reissue_leaves(pki, &mut change)).await;
         host.remove_all(WORK).map_err(write_failure(WORK)).and(reissued)?;
         pki.plan_control_plane(host, &mut change)?;
+        // Only the kubelet's update resumes signing.
+        if pki.update.is_compromised && certificates::revisions(host).kubelet < pki.update.revisions.kubelet {
+            signer::suspend(host, &mut change);
+        }
         if change.files.is_empty() && pki.update.has_overlap {
             return Ok(change.describe_restarts());
         }
@@ -169,6 +174,7 @@ impl Upgrade<'_> {
         while let Err(failure) = api::call(host, KUBELET, &request).await {
             self.pause(started_at, READY_TIMEOUT, failure.cause, &failure.message).await?;
         }
+        Box::pin(self.resume_signing()).await?;
         let restart = async {
             Box::pin(self.restart(&[], async { Ok(()) })).await?;
             self.await_heartbeat("the kubelet does not renew its Lease with the new keys: see `journalctl -u kubelet`")

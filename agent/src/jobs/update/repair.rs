@@ -43,7 +43,7 @@ impl Upgrade<'_> {
         }
         if change.files.is_empty() && keeps_etcd && !baseline.matches(host, &ETCD.manifest()) {
             let message = "etcd runs with local changes, and would have no quorum without this member: to restart \
-                           it regardless, repeat the command with --force";
+                           it regardless, repeat the command with --allow-quorum-loss";
             return Err(failed(Cause::EtcdUnhealthy, message));
         } else if change.files.is_empty() {
             return Ok(done("no component that is down has local changes".to_owned()));

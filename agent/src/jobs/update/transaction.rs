@@ -10,6 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use muster_cluster::Cause;
 use muster_cluster::configuration::APPLIED_PATH;
+use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 
 use super::change::Change;
 use super::etcd::RollbackProof;
@@ -22,7 +23,7 @@ use crate::jobs::configuration::baseline::Baseline;
 use crate::jobs::configuration::transaction::{ChangedFile, Kind, TRANSACTION, Transaction};
 use crate::jobs::configuration::{BASELINE, Scope, render};
 use crate::jobs::kubeadm::change_detection::upgraded_ms;
-use crate::jobs::{map_failure_message, write_failure};
+use crate::jobs::{failed, map_failure_message, write_failure};
 use crate::report::JobResult;
 
 /// The directory with the files that jobs have replaced, in one subdirectory per job.
@@ -105,6 +106,7 @@ impl Upgrade<'_> {
         }
         let has_old_member = change.files.contains_key(&ETCD.manifest()) && self.has_other_member_on_same_minor().await;
         self.deadline().check_before("replacing the files")?;
+        self.check_cleared_keys()?;
         let mut transaction = self.begin(&change)?;
         if change.pods.is_empty() && !change.restarts_kubelet {
             let written = self.write_or_restore(&mut transaction, &change);
@@ -122,6 +124,17 @@ impl Upgrade<'_> {
                 Err(failure)
             }
         }
+    }
+
+    /// Fails if the job may remove encryption keys, but has waited so long that objects may need them again.
+    fn check_cleared_keys(&self) -> Result<(), JobResult> {
+        let validity = Duration::from_millis(CLEARED_KEYS_VALID_MS);
+        if self.target.cleared_keys.is_empty() || self.reporter.started_at.elapsed() < validity {
+            return Ok(());
+        }
+        let message = "the check of the encryption keys to remove has expired, so nothing was changed: run `muster \
+                       node retry` to repeat it";
+        Err(failed(Cause::TimedOut, message))
     }
 
     /// Applies `change` and restarts its components. It is never rolled back, because the previous files

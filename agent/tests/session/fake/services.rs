@@ -253,6 +253,7 @@ impl JoinService for Service {
             }
             node.generation += 1;
             node.fingerprint = fingerprint;
+            node.sealing = SealingPublicKey::from_bytes(&request.get_ref().sealing_public_key).unwrap();
             Ok(node.generation)
         })?;
         Ok(Response::new(join::RenewResponse { certificate_chain, generation }))

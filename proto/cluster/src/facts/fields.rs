@@ -14,27 +14,13 @@ use crate::install::disk::Disk;
 /// invisible characters before printing it.
 pub type Row = (&'static str, String);
 
-/// Whether a value identifies a machine or its owner. `muster support --anonymous` replaces such
-/// values with pseudonyms.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Identifies {
-    /// The value is not identifying.
-    No,
-    /// The value is a host name. Its parent domains are also replaced with pseudonyms.
-    Host,
-    /// The value identifies a machine or its owner. Anonymised output replaces it with a pseudonym
-    /// that starts with the given prefix, as in `serial-1`.
-    As(&'static str),
-}
-
 /// Defines a struct of values that a machine reports about itself.
 ///
-/// Write each field as `name: Type = (label, Identifies)`. `label` is the field's display name, and
-/// an empty label hides the field. [`Identifies`] controls how the value is anonymised. An optional
-/// third element is fixed text to display instead of the value.
+/// Write each field as `name: Type = label`. `label` is the field's display name, and an empty label
+/// hides the field. With `label => words`, the fixed text `words` is displayed instead of the value.
 macro_rules! fields {
     ($(#[$doc:meta])* pub struct $name:ident {
-        $($(#[$field_doc:meta])* $field:ident: $type:ty = ($label:literal, $identifies:expr $(, $words:literal)?),)*
+        $($(#[$field_doc:meta])* $field:ident: $type:ty = $label:literal $(=> $words:literal)?,)*
     }) => {
         $(#[$doc])*
         #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -59,12 +45,6 @@ macro_rules! fields {
                 rows
             }
 
-            /// Returns each string value and whether it identifies a machine. Map keys are not
-            /// included.
-            pub fn identities(&self) -> impl Iterator<Item = (Identifies, &str)> {
-                self.values().flat_map(|(kind, value)| value.identifying_texts().into_iter().map(move |text| (kind, text)))
-            }
-
             /// Truncates lists and strings to the limits of the replicated state, so that a machine
             /// cannot exhaust the servers' memory.
             #[must_use]
@@ -77,8 +57,10 @@ macro_rules! fields {
                 self
             }
 
-            fn values(&self) -> impl Iterator<Item = (Identifies, &dyn Value)> {
-                [$(($identifies, &self.$field as &dyn Value)),*].into_iter()
+            /// Returns the value of each field.
+            #[allow(dead_code, reason = "only the facts are refused, rather than truncated, if a value is too large")]
+            fn values(&self) -> impl Iterator<Item = &dyn Value> {
+                [$(&self.$field as &dyn Value),*].into_iter()
             }
         }
     };
@@ -92,11 +74,6 @@ pub(super) trait Value {
 
     /// Returns all strings in the value.
     fn texts(&self) -> Vec<&str>;
-
-    /// Returns the strings that may identify a machine.
-    fn identifying_texts(&self) -> Vec<&str> {
-        self.texts()
-    }
 
     /// Returns the number of entries in a collection, or 1 for other types.
     fn entries(&self) -> usize {
@@ -182,11 +159,7 @@ impl<T: Value> Value for BTreeMap<String, T> {
     }
 
     fn texts(&self) -> Vec<&str> {
-        self.keys().map(String::as_str).chain(self.identifying_texts()).collect()
-    }
-
-    fn identifying_texts(&self) -> Vec<&str> {
-        self.values().flat_map(T::texts).collect()
+        self.keys().map(String::as_str).chain(self.values().flat_map(T::texts)).collect()
     }
 
     fn entries(&self) -> usize {
@@ -259,10 +232,6 @@ impl Value for crate::virtual_ip::Status {
         vec![self.mac.as_str(), &self.problem]
     }
 
-    fn identifying_texts(&self) -> Vec<&str> {
-        self.mac.texts()
-    }
-
     fn cut(&mut self, list_max: usize) {
         self.mac.cut(list_max);
         self.peers.truncate(list_max);
@@ -294,10 +263,6 @@ impl Value for Vec<Disk> {
 
     fn texts(&self) -> Vec<&str> {
         self.iter().flat_map(|it| [it.id.as_str(), &it.name, &it.model, &it.serial, &it.signature]).collect()
-    }
-
-    fn identifying_texts(&self) -> Vec<&str> {
-        self.iter().flat_map(|disk| [disk.id.as_str(), &disk.serial]).collect()
     }
 
     fn entries(&self) -> usize {

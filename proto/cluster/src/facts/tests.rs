@@ -72,7 +72,7 @@ fn all_strings_and_lists_are_truncated_to_their_limits() {
     }
     .bounded();
     assert_eq!((facts.macs.len(), facts.labels.len()), (STORED_LIST_MAX, STORED_LIST_MAX));
-    let texts = facts.values().flat_map(|(_, value)| value.texts());
+    let texts = facts.values().flat_map(|value| value.texts());
     assert!(texts.filter(|text| !text.is_empty()).all(|text| text.len() == CLAIM_MAX));
 }
 
@@ -106,15 +106,7 @@ fn preflight_report_is_displayed_without_its_empty_and_internal_fields() {
 }
 
 #[test]
-fn every_machine_fact_is_classified_as_identifying_or_non_identifying() {
-    let facts = json!({ "hostname": "n1", "product": "box", "macs": ["a", "b"], "labels": { "site": "rome" } });
-    let facts: Facts = serde_json::from_value(facts).unwrap();
-    let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
-    assert_eq!(reported, [(Host, "n1"), (No, "box"), (As("mac"), "a"), (As("mac"), "b"), (As("label"), "rome")]);
-}
-
-#[test]
-fn each_disk_has_a_row_and_only_its_id_and_serial_number_are_identifying() {
+fn each_disk_has_a_row() {
     let disks = json!([
         { "id": "naa.5", "name": "sda", "size": 2_000_000_000, "model": "M", "serial": "S", "signature": "gpt" },
         { "name": "sr0", "size": 1000, "removable": true },
@@ -122,7 +114,5 @@ fn each_disk_has_a_row_and_only_its_id_and_serial_number_are_identifying() {
     let facts: Facts = serde_json::from_value(json!({ "disks": disks })).unwrap();
     let rows = [["Disk", "sda (2.0 GB, ID naa.5, model M, serial S, holds gpt)"], ["Disk", "sr0 (1.0 KB, removable)"]];
     assert_eq!(json!(facts.rows()), json!(rows));
-    let reported: Vec<_> = facts.identities().filter(|(_, text)| !text.is_empty()).collect();
-    assert_eq!(reported, [(As("serial"), "naa.5"), (As("serial"), "S")]);
     assert!(Facts { disks: vec![Disk::default(); LIST_MAX + 1], ..facts }.accepted().is_err());
 }

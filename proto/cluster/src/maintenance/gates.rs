@@ -101,8 +101,9 @@ pub struct DaemonPod {
 pub struct NodeCheck {
     /// The Node's name.
     pub name: String,
-    /// The DaemonSet Pods that were Ready when the drain began.
-    pub daemons: Vec<DaemonPod>,
+    /// The DaemonSet Pods that were Ready when the drain began. `None` if the node was not drained, so
+    /// that all its DaemonSet Pods must be Ready.
+    pub daemons: Option<Vec<DaemonPod>>,
     /// Whether the machine has rebooted. If so, a Pod status that still has the container ID from
     /// before the reboot is stale.
     pub has_rebooted: bool,

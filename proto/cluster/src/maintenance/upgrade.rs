@@ -9,6 +9,10 @@ use crate::drift::Addon;
 use crate::enums::SoftwareSource;
 use crate::release::repository::PackageRepository;
 
+/// How long [`Target::cleared_keys`] are valid, in milliseconds. The servers send them for this long after
+/// the scan, and an agent uses them for this long after it has started the job.
+pub const CLEARED_KEYS_VALID_MS: u64 = 3 * 60_000;
+
 /// The upgrade target for one machine. It is the argument of `prepare-update`, `upgrade-etcd`,
 /// `update-control-plane`, `update-kubelet` and `install-software`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

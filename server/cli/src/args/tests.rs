@@ -199,10 +199,11 @@ fn node_subcommands_parse() {
         ("7f", Some("broken"), true)
     );
     for action in ["deny", "lock", "unlock"] {
+        use crate::node::args::UnlockArgs;
         let line = format!("node {action} 7f --reason broken --yes");
         let (Command::Node(NodeCommand::Deny(args))
         | Command::Node(NodeCommand::Lock(args))
-        | Command::Node(NodeCommand::Unlock(args))) = command(&line)
+        | Command::Node(NodeCommand::Unlock(UnlockArgs { nodes: args, .. }))) = command(&line)
         else {
             panic!("{line}")
         };
@@ -215,7 +216,7 @@ fn drain_options_accept_the_syntax_of_kubectl_and_are_absent_unless_given() {
     use muster_proto::admin::v1::DrainOptions;
 
     let options = |flags: &str| match command(&format!("node reboot {flags} w1")) {
-        Command::Node(NodeCommand::Maintain(MaintenanceCommand::Reboot(args))) => args.drain.options(),
+        Command::Node(NodeCommand::Maintain(MaintenanceCommand::Reboot(args))) => args.nodes.drain.options(),
         other => panic!("{other:?}"),
     };
     assert_eq!(options("--ignore-daemonsets"), DrainOptions::default());
@@ -323,7 +324,7 @@ fn options_of_the_doctor_and_support_commands_are_parsed() {
     assert_eq!(cli.globals.config.unwrap().to_str(), Some("/c.toml"));
     let Command::Doctor(args) = cli.command else { panic!() };
     assert_eq!(args.settings.unwrap().to_str(), Some("/etc/x.toml"));
-    let Command::Support(args) = command("support a.tar.gz --anonymous --log-file l") else { panic!() };
-    assert_eq!((args.file.to_str(), args.anonymous, args.log_file.is_some()), (Some("a.tar.gz"), true, true));
+    let Command::Support(args) = command("support a.tar.gz --log-file l") else { panic!() };
+    assert_eq!((args.file.to_str(), args.log_file.is_some()), (Some("a.tar.gz"), true));
     check_refused("support", "FILE");
 }

@@ -54,7 +54,7 @@ pub struct Args {
     #[arg(short = 'f', long, value_name = "FILE")]
     cluster_file: Option<PathBuf>,
     #[command(flatten)]
-    dirs: crate::cluster::gitops::SourceDirs,
+    dirs: crate::cluster::sources::SourceDirs,
     /// Include the images of this Kubernetes manifest; can be repeated
     #[arg(long, value_name = "FILE")]
     manifest: Vec<PathBuf>,

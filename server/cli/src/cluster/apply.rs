@@ -1,6 +1,8 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
-use muster_cluster::{ClusterSpec, configuration::files::STORED_SOURCE, release::VersionNumbers};
+use muster_cluster::{
+    ClusterSpec, condition::ClusterCondition, configuration::files::STORED_SOURCE, release::VersionNumbers,
+};
 use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, FileContent, RolloutPlan};
 use serde::Serialize;
 
@@ -73,8 +75,22 @@ pub(crate) async fn run(args: &ApplyArgs, session: &Session, console: &mut Conso
         let ended = operation::follow(&operation.id, session, console).await?;
         console.info(&plain(&ended.message));
     }
+    if args.wait {
+        check_not_deferred(&response)?;
+    }
     console.next(&next(args, &response, &enrolments, session).await);
     Ok(())
+}
+
+/// Fails if the file is stored, but its rollout has not started. `--wait` must not report that as a success.
+fn check_not_deferred(response: &ApplyClusterResponse) -> Result<(), Failure> {
+    let conditions = response.cluster.as_ref().map_or(&[][..], |cluster| &cluster.conditions);
+    let applied = show::find_condition(conditions, ClusterCondition::ConfigurationApplied);
+    let deferred = applied.filter(|it| ["RolloutDeferred", "RolloutBlocked"].contains(&it.reason.as_str()));
+    deferred.map_or(Ok(()), |it| {
+        let message = plain(&format!("the file is stored, but {}", it.message));
+        Err(Failure::new(Exit::Conflict, message).with_next("muster status"))
+    })
 }
 
 /// Runs `muster cluster diff`.

@@ -33,7 +33,7 @@ pub enum ClusterCommand {
         file: PathBuf,
         /// The directories with the files that it names.
         #[command(flatten)]
-        dirs: super::gitops::SourceDirs,
+        dirs: super::sources::SourceDirs,
     },
     /// Show what `apply` would change; exit with 0 for nothing, 1 for changes, and more for an error
     ///
@@ -303,7 +303,7 @@ pub struct ApplyArgs {
     pub file: PathBuf,
     /// The directories with the files that the cluster file names.
     #[command(flatten)]
-    pub dirs: super::gitops::SourceDirs,
+    pub dirs: super::sources::SourceDirs,
     /// Print the changes and the rollout plan without applying them
     #[arg(long)]
     pub dry_run: bool,
@@ -345,7 +345,7 @@ pub struct DiffArgs {
     pub file: PathBuf,
     /// The directories with the files that the cluster file names.
     #[command(flatten)]
-    pub dirs: super::gitops::SourceDirs,
+    pub dirs: super::sources::SourceDirs,
 }
 
 /// Arguments of `muster join-command`.

@@ -1,7 +1,5 @@
 //! `muster cluster create`: creates a cluster with one pool per role.
 
-use std::path::Path;
-
 use muster_cluster::{
     ClusterSpec, KeyAlgorithm, Kubernetes, Pool, Role,
     enums::UnknownVariant,
@@ -10,7 +8,7 @@ use muster_cluster::{
 use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
 use muster_proto::admin::v1::CreateClusterRequest;
 
-use super::addons::{self, Addons};
+use super::addons::Addons;
 use super::{add_machines_hint, print_new_cluster, with_name_conflict_hint};
 use crate::args::CreateArgs;
 use crate::client::{Session, request_id};
@@ -57,7 +55,7 @@ pub(crate) async fn run(args: CreateArgs, session: &Session, console: &mut Conso
         dns_domain,
         manifest,
     } = args;
-    let addons = Addons::read(Path::new(""), &addons::of_manifests(&manifest), &kubernetes, console)?;
+    let addons = Addons::of_manifests(&manifest, console)?;
     let kubernetes = Kubernetes {
         version: kubernetes,
         endpoint,

@@ -1,58 +1,21 @@
 //! `muster cluster validate`, `export` and `schema`, and the reading of a cluster file with the files
 //! that it names.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use muster_cluster::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_common::files::parent_dir;
 use muster_kubeadm::{cross_field_validation, subnets};
 use muster_proto::admin::v1::FileContent;
 
-use super::addons::{self, Addons};
+use super::addons::Addons;
+use super::sources::{SourceDirs, Sources};
 use super::{file, managed_files};
 use crate::client::Session;
 use crate::command::pin::read_file;
 use crate::console::{Console, json_pretty, plain};
 use crate::exit::{Exit, Failure};
 use crate::show;
-
-/// The directories from which a cluster file may name local files.
-#[derive(Debug, Clone, clap::Args)]
-pub struct SourceDirs {
-    /// Let the cluster file name files and add-ons in this directory, besides its own; can be repeated
-    #[arg(long, value_name = "DIR")]
-    allow_dir: Vec<PathBuf>,
-}
-
-impl SourceDirs {
-    /// Checks that each file that `spec` names is in `directory` or an allowed one, after resolving
-    /// symbolic links. Otherwise a cluster file's author could have any file of whoever applies it, such
-    /// as a key, delivered to the cluster.
-    fn check(&self, spec: &ClusterSpec, directory: &Path) -> Result<(), Failure> {
-        let resolve = |path: &Path| {
-            path.canonicalize().map_err(|error| Failure::new(Exit::Usage, format!("{}: {error}", path.display())))
-        };
-        let allowed = self.allow_dir.iter().map(PathBuf::as_path).chain([directory]);
-        let allowed: Vec<PathBuf> = allowed.map(resolve).collect::<Result<_, _>>()?;
-        // Reading reports a file that does not exist.
-        let is_allowed = |path: &PathBuf| {
-            path.canonicalize().ok().is_none_or(|real| allowed.iter().any(|root| real.starts_with(root)))
-        };
-        // A chart's directory may hold links.
-        let is_outside = |source: &&String| {
-            let path = directory.join(source);
-            !is_allowed(&path) || !addons::files_below(&path).unwrap_or_default().iter().all(is_allowed)
-        };
-        let of_hosts = spec.host_sources();
-        let of_addons = spec.addons.iter().flatten().flat_map(|addon| addon.paths());
-        let mut sources =
-            spec.files.iter().map(|file| &file.source).chain(of_hosts.iter().map(|it| &it.path)).chain(of_addons);
-        let Some(source) = sources.find(is_outside) else { return Ok(()) };
-        let message = plain(&format!("the cluster file names {source}, which is outside its directory"));
-        Err(Failure::new(Exit::Invalid, message)
-            .with_next("if the cluster may receive this file, name its directory with --allow-dir"))
-    }
-}
 
 /// A cluster file, and the content of the files that it names.
 pub(crate) struct Input {
@@ -75,18 +38,15 @@ impl Input {
     ) -> Result<Self, Failure> {
         let text = muster_common::text::read(&read_file(path, file::BYTES_MAX, console)?).to_string();
         let name = if path.as_os_str() == "-" { "standard input".to_owned() } else { path.display().to_string() };
-        let (spec, directory) = (file::read(&text, &name)?, parent_dir(path));
-        dirs.check(&spec, directory)?;
-        let addons = spec
-            .addons
-            .as_ref()
-            .map(|all| Addons::read(directory, all, &spec.kubernetes.version, console))
-            .transpose()?;
+        let spec = file::read(&text, &name)?;
+        let sources = Sources::open(parent_dir(path), dirs)?;
+        let addons =
+            spec.addons.as_ref().map(|all| Addons::read(&sources, all, &spec.kubernetes.version)).transpose()?;
         for (one, other) in spec.duplicate_entries() {
             let (one, other) = (&one.name, &other.name);
             console.warn(&format!("warning: the `match` selectors of {one} and {other} select the same machine"));
         }
-        let files = managed_files::read(directory, &spec, skips_missing, console)?;
+        let files = managed_files::read(&sources, &spec, skips_missing, console)?;
         Ok(Self { text, name, spec, addons, files })
     }
 }

@@ -6,15 +6,15 @@ use muster_cluster::ClusterSpec;
 use muster_cluster::configuration::files::{FILES_BYTES_MAX, STORED_SOURCE};
 use muster_proto::admin::v1::FileContent;
 
-use crate::command::pin::read_file;
+use super::sources::Sources;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
 
-/// Reads the content of each file from its source, which is relative to `directory`. The content
+/// Reads the content of each file from its source. The content
 /// may be secret, so no error quotes it. Omits the files whose stored content is kept: those with
 /// [`STORED_SOURCE`] and, with `skips_missing`, those whose source does not exist.
 pub(super) fn read(
-    directory: &Path,
+    sources: &Sources,
     spec: &ClusterSpec,
     skips_missing: bool,
     console: &mut Console,
@@ -30,12 +30,14 @@ pub(super) fn read(
         let invalid = |why: &str| Failure::new(Exit::Invalid, plain(&format!("{field}: {why}")));
         if source.contains("://") {
             return Err(invalid("URLs are not supported; download the file and use its local path"));
-        } else if skips_missing && directory.join(&source).try_exists().is_ok_and(|exists| !exists) {
+        } else if skips_missing && sources.is_missing(Path::new(&source)) {
             console.warn(&plain(&format!("warning: {source} does not exist, so its content is not checked")));
             continue;
         }
-        let content = read_file(&directory.join(&source), FILES_BYTES_MAX as u64, console);
-        let content = String::from_utf8(content.map_err(|failure| invalid(&failure.message))?)
+        let content = sources
+            .read(Path::new(&source), FILES_BYTES_MAX as u64)
+            .map_err(|failure| Failure { message: invalid(&failure.message).message, ..failure })?;
+        let content = String::from_utf8(content.to_vec())
             .map_err(|_| invalid(&format!("{source} is not UTF-8 text; convert it to UTF-8")))?;
         kind.map_or(Ok(()), |kind| kind.check(&content)).map_err(|why| invalid(&why))?;
         // Several host settings may name one file.

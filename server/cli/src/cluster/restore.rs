@@ -74,6 +74,7 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
         powered_off: args.powered_off.iter().cloned().chain(fenced.map(|node| node.name)).collect(),
         dry_run: true,
         unless_quorum: args.snapshot.is_none(),
+        replace_keys: false,
     };
     let has_quorum = cluster.etcd.as_ref().is_some_and(|etcd| etcd.problem.is_empty());
     if has_quorum && args.snapshot.is_none() {
@@ -102,6 +103,7 @@ pub(super) async fn run(args: &RestoreClusterArgs, session: &Session, console: &
     confirm_powered_off(&plan, args, console)?;
     console.confirm(&format!("Restore cluster {name}?"), args.yes)?;
     request.snapshot = plan.snapshot.map_or(0, |snapshot| snapshot.number);
+    request.replace_keys = plan.replaces_keys;
     // A fence may have ended since, so it must not become the user's confirmation.
     request.powered_off = [args.powered_off.clone(), plan.unreachable].concat();
     let started = call(&RestoreClusterRequest { dry_run: false, ..request }, session).await?;
@@ -279,6 +281,11 @@ fn summary(cluster: &str, plan: &RestorePlan, saved: &[EtcdSnapshot]) -> String 
     ];
     for (label, names, note) in lists.into_iter().filter(|(_, names, _)| !names.is_empty()) {
         fields.add(label, format!("{}{note}", names.join(", ")));
+    }
+    if plan.replaces_keys {
+        let effect = "all are replaced; existing kubeconfigs and tokens stop working, and Pods that use the API restart. \
+                      Each worker is cut off until it is approved and the cluster is resumed";
+        fields.add("Keys", effect.to_owned());
     }
     for warning in &plan.warnings {
         fields.add("Warning", warning.clone());

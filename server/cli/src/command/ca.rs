@@ -1,21 +1,18 @@
 //! `muster ca`: shows and rotates the fleet's root and intermediate CAs.
 
-use muster_proto::admin::v1::{CaStatus, FinishCaRotationRequest, GetCaStatusRequest, RotateCaRequest};
+use muster_proto::admin::v1::{CaStatus, FinishCaRotationRequest, GetCaStatusRequest, Grant, RotateCaRequest};
 
+use super::user::grant_table;
 use crate::args::CaCommand;
 use crate::client::{Session, request_id};
 use crate::console::{Console, Document, format_timestamp, plain};
 use crate::exit::{Exit, Failure};
 
-/// A hint for the user that rotating the fleet's CAs does not rotate the CAs of its Kubernetes
-/// clusters.
-const CLUSTER_CA_HINT: &str = "the clusters' CA keys are unchanged: rotate them manually as the Kubernetes documentation describes, or \
-     rebuild the clusters";
-
 pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Console) -> Result<Exit, Failure> {
     match command {
         CaCommand::Status => {
-            let now = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await?;
+            let request = GetCaStatusRequest { with_grants: false };
+            let now = session.call(async |client| client.fleet().get_ca_status(request).await).await?;
             show(&now, console)?;
         }
         CaCommand::Rotate => {
@@ -29,22 +26,35 @@ pub(crate) async fn run(command: &CaCommand, session: &Session, console: &mut Co
             );
         }
         CaCommand::Finish(args) => {
+            let request = GetCaStatusRequest { with_grants: true };
+            let before = session.call(async |client| client.fleet().get_ca_status(request).await).await?;
+            show_grants("New CAs do not end this access, or replace these secrets:", &before.grants, console)?;
             console.confirm(
                 "Invalidate all certificates issued by the old CAs? Anyone still using them loses access.",
                 args.yes,
             )?;
-            let before = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await?;
             let request = FinishCaRotationRequest { request_id: request_id(), force: args.force };
             let now = session.call(async |client| client.fleet().finish_ca_rotation(request.clone()).await).await?;
             show(&now, console)?;
+            // Until now, whoever had the old keys could add more.
+            let added: Vec<Grant> = now.grants.iter().filter(|it| !before.grants.contains(it)).cloned().collect();
+            show_grants("These have changed since the list above:", &added, console)?;
             warn_about_lost_access(&before, console);
             console
                 .info("Create a new backup: earlier backups restore the old root CA, which machines no longer trust.");
             console.info("Record the new pin in your backup key file: muster backup key FILE --replace-pin");
-            console.next(CLUSTER_CA_HINT);
+            console.next("after a compromise, remove what you do not recognise in the list, and replace each secret");
         }
     }
     Ok(Exit::Done)
+}
+
+fn show_grants(heading: &str, grants: &[Grant], console: &mut Console) -> Result<(), Failure> {
+    if grants.is_empty() || !console.is_human_readable() {
+        return Ok(());
+    }
+    console.data(heading)?;
+    console.table(&grant_table(grants))
 }
 
 fn warn_about_lost_access(before: &CaStatus, console: &mut Console) {
@@ -69,7 +79,7 @@ fn show(now: &CaStatus, console: &mut Console) -> Result<(), Failure> {
     if !console.is_human_readable() {
         return console.document(&Document::new("CaStatus", now));
     }
-    let CaStatus { pin, previous_pin, since, servers_behind, nodes_behind, node_names } = now;
+    let CaStatus { pin, previous_pin, since, servers_behind, nodes_behind, node_names, grants: _ } = now;
     let mut lines = vec![format!("root {}", plain(pin))];
     if !previous_pin.is_empty() {
         lines.push(format!(

@@ -192,8 +192,7 @@ async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console)
     }
     let before = listed.into_iter().flat_map(|user| user.grants);
     let ending: Vec<Grant> = before.filter(|grant| with_grants && grant.revocable).collect();
-    let named = |grant: &Grant| plain(&format!("{}/{}", grant.kind, grant.id));
-    let all: Vec<String> = [format!("user {name}")].into_iter().chain(ending.iter().map(named)).collect();
+    let all: Vec<String> = [format!("user {name}")].into_iter().chain(ending.iter().map(grant_name)).collect();
     console.confirm(&format!("Revoke {}? The key becomes permanently invalid.", all.join(", ")), args.yes)?;
     let request =
         RevokeUserRequest { request_id: request_id(), name: args.name.clone(), with_grants, force: args.force };
@@ -202,7 +201,16 @@ async fn revoke(args: &RevokeUserArgs, session: &Session, console: &mut Console)
         return console.document(&Document::new("User", &revoked));
     }
     console.data(&format!("user/{name} revoked"))?;
-    ending.iter().try_for_each(|grant| console.data(&format!("{} revoked", named(grant))))?;
+    let is_of_issuer = |grant: &Grant| grant.kind.starts_with("issuer");
+    for grant in &ending {
+        console.data(&format!("{} {}", grant_name(grant), if is_of_issuer(grant) { "disabled" } else { "revoked" }))?;
+    }
+    if ending.iter().any(is_of_issuer) {
+        console.info(
+            "Everyone who signed in through these issuers is signed out. To enable what you trust, review muster \
+             issuer list, and run muster issuer apply -f FILE.",
+        );
+    }
     if !revoked.issuer.is_empty() {
         let (subject, issuer) = (plain(&revoked.subject), plain(&revoked.issuer));
         console.info(&format!(
@@ -235,19 +243,28 @@ fn show_certificates(live: &[LiveCertificate], console: &mut Console) -> Result<
     Ok(())
 }
 
+fn grant_name(Grant { kind, id, .. }: &Grant) -> String {
+    plain(&if matches!(kind.as_str(), "backups" | "tokens") { format!("{kind}: {id}") } else { format!("{kind}/{id}") })
+}
+
+/// Lists `grants` with their creators and fixes.
+pub(super) fn grant_table(grants: &[Grant]) -> Table {
+    let mut table = Table::new(["STILL VALID", "CREATED BY", "FIX"]);
+    for grant in grants {
+        table.row([grant_name(grant), plain(&grant.created_by), plain(&grant.next)]);
+    }
+    table
+}
+
 fn show_grants(name: &str, grants: &[Grant], console: &mut Console) -> Result<(), Failure> {
     if grants.is_empty() {
         return Ok(());
     }
-    let mut table = Table::new(["STILL VALID", "CREATED BY", "FIX"]);
-    for Grant { kind, id, created_by, next, revocable: _ } in grants {
-        let what = if kind == "backups" { format!("backups: {id}") } else { format!("{kind}/{id}") };
-        table.row([plain(&what), plain(created_by), plain(next)]);
-    }
-    console.table(&table)?;
+    console.table(&grant_table(grants))?;
     if grants.iter().any(|grant| grant.revocable) {
-        console
-            .next(&format!("to revoke these users, tokens and join commands: muster user revoke {name} --with-grants"));
+        console.next(&format!(
+            "to revoke these users, tokens, join commands, issuers and rules: muster user revoke {name} --with-grants"
+        ));
     }
     Ok(())
 }

@@ -53,8 +53,12 @@ pub(super) enum Action {
 impl Action {
     /// Creates an action that applies `operation` to each machine in `ids`.
     pub(super) fn decide<'a>(operation: NodeAction, ids: impl Iterator<Item = &'a str>, reason: &str) -> Self {
-        let request =
-            |id: &str| NodeRequest { request_id: request_id(), node: id.into(), reason: reason.into(), force: false };
+        let request = |id: &str| NodeRequest {
+            request_id: request_id(),
+            node: id.into(),
+            reason: reason.into(),
+            ..NodeRequest::default()
+        };
         Self::Decide(operation, ids.map(request).collect())
     }
 
@@ -65,7 +69,12 @@ impl Action {
         match (Maintain::from_str_name(operation), operation) {
             (Some(action @ (Maintain::Drain | Maintain::Reboot | Maintain::Uncordon)), _) => {
                 let (nodes, action) = (vec![id], action.into());
-                Some(Self::Maintain(MaintainNodesRequest { request_id, nodes, action, drain: None, now: false }))
+                Some(Self::Maintain(MaintainNodesRequest {
+                    request_id,
+                    nodes,
+                    action,
+                    ..MaintainNodesRequest::default()
+                }))
             }
             (_, "Snapshot") => Some(Self::Snapshot(id)),
             (_, "Retry") => Some(Self::RetryOperation(OperationRequest { request_id, operation: id })),

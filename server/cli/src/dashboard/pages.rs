@@ -173,7 +173,7 @@ pub fn router<G: Authenticator>(authenticator: G) -> Router {
             "/sign-in",
             get(show_sign_in::<G>).post(handle_sign_in::<G>).layer(DefaultBodyLimit::max(SIGN_IN_BYTES_MAX)),
         )
-        .route("/sign-in/{issuer}", get(single_sign_on::start::<G>))
+        .route("/sign-in/{issuer}", post(single_sign_on::start::<G>))
         .route("/sign-in/{issuer}/callback", get(single_sign_on::finish::<G>))
         .route("/sign-out", post(handle_sign_out::<G>))
         .route("/page.js", get(async || asset("text/javascript", include_str!("assets/page.js"))))

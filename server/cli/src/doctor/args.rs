@@ -21,11 +21,6 @@ pub struct SupportArgs {
     /// Options that locate this host's server.
     #[command(flatten)]
     pub host: DoctorArgs,
-    /// Replace names, addresses and serial numbers with consistent pseudonyms
-    ///
-    /// The mapping is written to FILE.names, which is not part of the bundle.
-    #[arg(long)]
-    pub anonymous: bool,
     /// Log file of this host's server, if it does not log to the journal
     #[arg(long, value_name = "FILE")]
     pub log_file: Option<PathBuf>,

@@ -113,8 +113,10 @@ async fn print_login_command(issuers: &[Issuer], session: &Session, console: &mu
 
 fn table(issuers: &[Issuer]) -> Table {
     let mut table = Table::new(["NAME", "URL", "AUDIENCE", "CLAIMS", "ROLE", "CLUSTERS"]);
-    for Issuer { name, spec, audience, .. } in issuers {
+    for Issuer { name, spec, audience, disabled_rules, .. } in issuers {
         let IssuerSpec { url, mut rules, .. } = spec.clone().unwrap_or_default();
+        let disabled = |rule: &AccessRule| AccessRule { role: format!("{} (disabled)", rule.role), ..rule.clone() };
+        rules.extend(disabled_rules.iter().map(disabled));
         rules.resize_with(rules.len().max(1), AccessRule::default);
         for AccessRule { claims, role, clusters, fleet } in rules {
             let claims: Vec<String> = claims.iter().map(|(name, value)| format!("{name}={value}")).collect();

@@ -18,7 +18,7 @@ pub enum MaintenanceCommand {
     #[command(mut_arg("skip_drain", |arg| arg.hide(true)))]
     Drain(DrainArgs),
     /// Drain, reboot and uncordon nodes, as many at a time as their pools allow
-    Reboot(DrainArgs),
+    Reboot(RebootArgs),
     /// Install OS updates on drained nodes, and reboot those that need it
     ///
     /// In each pool, a canary resolves the versions and goes first. The other nodes install exactly those
@@ -78,6 +78,9 @@ pub struct RolloutArgs {
     /// Allow an upgrade to a minor version that this release of Muster does not know
     #[arg(long)]
     pub allow_unknown_version: bool,
+    /// Let the repair of a control plane restart an etcd member that the quorum needs
+    #[arg(long, requires = "overwrite_drift")]
+    pub allow_quorum_loss: bool,
     /// The options of the rollout's drains.
     #[command(flatten)]
     pub drain: DrainOptionArgs,
@@ -91,6 +94,7 @@ impl RolloutArgs {
             no_snapshot: self.no_snapshot,
             overwrite_drift: self.overwrite_drift,
             allow_unknown_version: self.allow_unknown_version,
+            allow_quorum_loss: self.allow_quorum_loss,
             drain: Some(self.drain.options()),
         }
     }
@@ -100,8 +104,6 @@ impl RolloutArgs {
 #[derive(Debug, Args)]
 pub struct DrainOptionArgs {
     /// Also evict Pods that are not managed by a controller
-    ///
-    /// While the API is down, also lets a reboot or a repair stop an etcd member that the quorum needs.
     #[arg(long, help_heading = DRAIN_HEADING)]
     pub force: bool,
     /// Delete Pods instead of evicting them, which bypasses PodDisruptionBudgets
@@ -189,7 +191,7 @@ pub struct MaintainedNodes {
     pub yes: bool,
 }
 
-/// Arguments of `muster node drain` and `muster node reboot`.
+/// Arguments of the commands that drain nodes.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
     /// The nodes, and when they start.
@@ -200,12 +202,26 @@ pub struct DrainArgs {
     pub drain: DrainOptionArgs,
 }
 
+/// Arguments of `muster node reboot`.
+#[derive(Debug, Args)]
+pub struct RebootArgs {
+    /// While the API is down, reboot a control plane even if etcd needs its member
+    #[arg(long)]
+    pub allow_quorum_loss: bool,
+    /// The nodes, and the options of their drains.
+    #[command(flatten)]
+    pub nodes: DrainArgs,
+}
+
 /// Arguments of `muster node patch`.
 #[derive(Debug, Args)]
 pub struct PatchArgs {
     /// Update only the packages that have a security update
     #[arg(long)]
     pub security: bool,
+    /// Update only containerd and runc, from a replaced bundle
+    #[arg(long, conflicts_with = "security")]
+    pub runtime: bool,
     /// The nodes, and the options of their drains.
     #[command(flatten)]
     pub nodes: DrainArgs,

@@ -20,15 +20,22 @@ pub(crate) async fn run(
     cluster: Option<&str>,
     console: &mut Console,
 ) -> Result<(), Failure> {
+    let allow_quorum_loss = matches!(&command, MaintenanceCommand::Reboot(args) if args.allow_quorum_loss);
     let (action, which, drain, now) = match command {
         MaintenanceCommand::Drain(args) => {
             (Action::Drain, args.start.which, Some(args.drain.options()), args.start.now)
         }
         MaintenanceCommand::Reboot(args) => {
-            (Action::Reboot, args.start.which, Some(args.drain.options()), args.start.now)
+            (Action::Reboot, args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
         }
         MaintenanceCommand::Patch(args) => {
-            let action = if args.security { Action::PatchSecurity } else { Action::Patch };
+            let action = if args.runtime {
+                Action::PatchRuntime
+            } else if args.security {
+                Action::PatchSecurity
+            } else {
+                Action::Patch
+            };
             (action, args.nodes.start.which, Some(args.nodes.drain.options()), args.nodes.start.now)
         }
         MaintenanceCommand::RestartKubelet(args) => (Action::RestartKubelet, args.which, None, args.now),
@@ -41,11 +48,18 @@ pub(crate) async fn run(
             console.warn(&plain(&format!("warning: {warning}")));
         }
     }
-    if may_reboot(action) || which.nodes.is_empty() {
+    if may_reboot(action) || action == Action::PatchRuntime || which.nodes.is_empty() {
         confirm(action, &nodes, which.yes, session, console).await?;
     }
     let ids = nodes.iter().map(|node| node.id.clone()).collect();
-    let request = MaintainNodesRequest { request_id: request_id(), nodes: ids, action: action.into(), drain, now };
+    let request = MaintainNodesRequest {
+        request_id: request_id(),
+        nodes: ids,
+        action: action.into(),
+        drain,
+        now,
+        allow_quorum_loss,
+    };
     let started = session.call(async |client| client.nodes().maintain_nodes(request.clone()).await).await?;
     for node in nodes.iter().filter(|_| action == Action::Skip) {
         let text = plain(&format!("node/{} skipped", node.name));
@@ -108,6 +122,7 @@ async fn confirm(
         Action::RestartKubelet => "Restart the kubelet of",
         Action::Patch => "Install all OS updates on",
         Action::PatchSecurity => "Install security updates on",
+        Action::PatchRuntime => "Install the bundle's containerd and runc on",
         _ => action.as_str_name(),
     };
     let mut question = format!("{verb} {}?", show::node_names(nodes.iter()));

@@ -46,8 +46,8 @@ pub enum NodeCommand {
     Machine(crate::power::args::MachineCommand),
     /// Quarantine a node so that it receives no work or secrets until unlocked
     Lock(NodeArgs),
-    /// Unlock a locked node
-    Unlock(NodeArgs),
+    /// Unlock a locked node, or let a node receive the secrets that Muster withholds
+    Unlock(UnlockArgs),
     /// Manage machines that already run Nodes of their cluster, without restarting anything
     ///
     /// Use this after importing a cluster, or after restoring a control plane by hand. Each machine
@@ -218,6 +218,17 @@ pub struct NodeArgs {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+}
+
+/// Arguments of `muster node unlock`.
+#[derive(Debug, Args)]
+pub struct UnlockArgs {
+    /// The nodes.
+    #[command(flatten)]
+    pub nodes: NodeArgs,
+    /// If 2 machines hold the node's keys: the fingerprint from the real machine's console
+    #[arg(long, value_name = "sha256:HEX", conflicts_with = "selector")]
+    pub fingerprint: Option<String>,
 }
 
 /// Arguments of `muster node remove`.

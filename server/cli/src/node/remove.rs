@@ -139,7 +139,8 @@ async fn forget(nodes: &[Node], args: &RemovalArgs, session: &Session, console: 
     confirm_nodes("Forget", nodes, args.yes, console)?;
     let call = async |node: &Node| {
         let (reason, force) = (args.reason.clone().unwrap_or_default(), args.drain.force);
-        let request = NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force };
+        let request =
+            NodeRequest { request_id: request_id(), node: node.id.clone(), reason, force, ..NodeRequest::default() };
         session.call(async |client| client.nodes().forget_node(request.clone()).await).await
     };
     let report = |node: &Node, after: Node, console: &mut Console| {

@@ -1,6 +1,8 @@
 //! `muster node retry`: retries failed joins and failed maintenance.
 
-use muster_proto::admin::v1::{ListNodesRequest, MaintainNodesRequest, Node, maintain_nodes_request::Action};
+use muster_proto::admin::v1::{
+    ListNodesRequest, MaintainNodesRequest, Node, NodeRequest, maintain_nodes_request::Action,
+};
 use muster_proto::enrolment::v1::Phase;
 
 use super::{NodeAction, call_for_each, changed, has_labels};
@@ -45,7 +47,7 @@ pub(super) async fn run(
             console.next(&plain(&RETRY.next(first)));
         }
     }
-    call_for_each(RETRY, &others, "", session, console).await
+    call_for_each(RETRY, &others, &NodeRequest::default(), session, console).await
 }
 
 /// Returns the named nodes, or else the cluster's failed nodes that match `--pool` and `-l`.

@@ -16,7 +16,19 @@ pub enum MachineCommand {
     /// Boot machines that are off from the network, and follow them until they are Ready
     Provision(ProvisionArgs),
     /// Remove nodes from their cluster, overwrite their system disks, and join them again
+    ///
+    /// The first node of each pool is its canary. The others follow within the pool's maxUnavailable, and
+    /// control planes one at a time, even with --now.
     Reinstall(ReinstallArgs),
+    /// Let a pool's maintenance continue without nodes that have not returned
+    ///
+    /// After a power cut, a reinstall or a replacement, a node's name counts against its pool's
+    /// maxUnavailable until it is Ready again. This ends that, and the work that waits for its return.
+    Release {
+        /// Node names
+        #[arg(value_name = "NODE", required = true)]
+        names: Vec<String>,
+    },
     /// Power failed nodes off, and let Kubernetes start their Pods elsewhere
     Fence(FenceArgs),
     /// Power fenced nodes on once their volumes are detached, and let them run Pods again
@@ -26,7 +38,7 @@ pub enum MachineCommand {
 /// Subcommands of `muster node bmc`.
 #[derive(Debug, Subcommand)]
 pub enum BmcCommand {
-    /// Verify a BMC, and bind it to a node name
+    /// Verify a BMC, and bind it to a node name or resume its suspended binding
     Bind(BindArgs),
     /// Bind the BMCs that an inventory lists
     Import(ImportArgs),
@@ -91,8 +103,8 @@ pub enum PowerCommand {
     /// Power machines on
     On(OnArgs),
     /// Cut the power of machines, without a drain or a shutdown
-    Off(Targets),
-    /// Cut the power of machines, and power them on again
+    Off(CutArgs),
+    /// Cut the power of machines, power them on again, and wait until their nodes are Ready
     Cycle(CycleArgs),
 }
 
@@ -111,6 +123,17 @@ pub struct Targets {
     /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
+}
+
+/// The machines whose power a command cuts.
+#[derive(Debug, Args)]
+pub struct CutArgs {
+    /// The machines.
+    #[command(flatten)]
+    pub targets: Targets,
+    /// Cut the power of a running control plane even if etcd needs its member, or does not answer
+    #[arg(long)]
+    pub allow_quorum_loss: bool,
 }
 
 /// Arguments of `muster node power on`.
@@ -132,7 +155,7 @@ pub struct OnArgs {
 pub struct CycleArgs {
     /// The machines.
     #[command(flatten)]
-    pub targets: Targets,
+    pub cut: CutArgs,
     /// Boot from the network once
     #[arg(long)]
     pub network_boot: bool,
@@ -187,7 +210,7 @@ pub struct ReinstallArgs {
 pub struct FenceArgs {
     /// The machines.
     #[command(flatten)]
-    pub targets: Targets,
+    pub cut: CutArgs,
     /// Confirm that each machine is powered off, instead of using its BMC
     #[arg(long)]
     pub powered_off: bool,

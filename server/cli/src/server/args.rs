@@ -261,7 +261,7 @@ pub struct AddUserArgs {
 pub struct RevokeUserArgs {
     /// User name
     pub name: String,
-    /// Also revoke the user's tokens, join commands and the users they added
+    /// Also revoke the user's tokens, join commands and added users, and disable their issuers and rules
     ///
     /// Applies recursively to those users. Your own account is not revoked.
     #[arg(long)]

@@ -1,6 +1,6 @@
 //! Writes the support bundle as a gzipped tar file that only its owner can read.
 
-use std::io::{self, ErrorKind, Write as _};
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use flate2::{Compression, write::GzEncoder};
@@ -22,19 +22,6 @@ pub(super) fn write(path: &Path, bundle: &Bundle, now: Timestamp) -> Result<u64,
     let written = new_file::create_temp(path).and_then(|file| fill(file, bundle, now)).and_then(|file| {
         let bytes = file.as_file().metadata()?.len();
         new_file::persist(file, path).map(|()| bytes)
-    });
-    written.map_err(|error| failed(path, &error))
-}
-
-/// Writes `text` to a file outside the support bundle, such as the list that maps pseudonyms to
-/// real names.
-///
-/// # Errors
-/// See [`write`].
-pub(super) fn write_text(path: &Path, text: &str) -> Result<(), Failure> {
-    let written = new_file::create_temp(path).and_then(|mut file| {
-        file.write_all(text.as_bytes())?;
-        new_file::persist(file, path)
     });
     written.map_err(|error| failed(path, &error))
 }

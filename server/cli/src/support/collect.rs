@@ -14,7 +14,6 @@ use muster_proto::admin::v1::*;
 use muster_proto::enrolment::v1::Phase;
 use serde::Serialize;
 
-use super::anonymize::Anonymizer;
 use super::{Bundle, secrets};
 use crate::args::SupportArgs;
 use crate::client::Session;
@@ -96,8 +95,7 @@ pub(super) fn read_log_tail(path: &Path) -> Result<String, String> {
     read().map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Reads the Muster server's log from the systemd journal. Line prefixes are omitted because they
-/// contain the host name.
+/// Reads the Muster server's log from the systemd journal.
 fn journal() -> Result<String, String> {
     const INSTEAD: &str = "specify a file with --log-file";
     let probed =
@@ -115,20 +113,13 @@ fn journal() -> Result<String, String> {
     Ok(text)
 }
 
-/// Adds data from the Muster servers to the support bundle, and registers the resource names in it
-/// with the anonymizer `names`. Returns the kinds of resource that could not be fetched, whose
-/// names therefore cannot be anonymized.
-pub(super) async fn fleet(
-    measured: &Measurements,
-    bundle: &mut Bundle,
-    names: &mut Anonymizer,
-) -> Result<Vec<&'static str>, Failure> {
-    let mut without = vec!["clusters", "machines", "events", "users"];
+/// Adds data from the Muster servers to the support bundle.
+pub(super) async fn fleet(measured: &Measurements, bundle: &mut Bundle) -> Result<(), Failure> {
     let fleet = match &measured.fleet {
         Ok(fleet) => fleet,
         Err(no_context) => {
             bundle.add_missing("the fleet", no_context.failure.message.clone());
-            return Ok(without);
+            return Ok(());
         }
     };
     for probed in &fleet.probed {
@@ -143,13 +134,10 @@ pub(super) async fn fleet(
     }
     pages(fleet, bundle).await;
     lists(fleet, bundle)?;
-    let users = match &measured.session {
-        Some(session) => more_lists(session, fleet, bundle, names).await?,
-        None => None,
-    };
-    names.learn(fleet, users.as_deref().unwrap_or_default());
-    without.retain(|list| !if *list == "users" { users.is_some() } else { fleet.has(list) });
-    Ok(without)
+    match &measured.session {
+        Some(session) => more_lists(session, fleet, bundle).await,
+        None => Ok(()),
+    }
 }
 
 fn document<T: Serialize>(kind: &'static str, message: &T) -> Result<String, Failure> {
@@ -227,42 +215,30 @@ fn lists(fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Fetches the resource lists that are not in `fleet` and adds them to the support bundle. Returns
-/// the list of Muster users, if it could be fetched.
-async fn more_lists(
-    session: &Session,
-    fleet: &Fleet,
-    bundle: &mut Bundle,
-    names: &mut Anonymizer,
-) -> Result<Option<Vec<User>>, Failure> {
+/// Fetches the resource lists that are not in `fleet` and adds them to the support bundle.
+async fn more_lists(session: &Session, fleet: &Fleet, bundle: &mut Bundle) -> Result<(), Failure> {
     /// Adds a response to the support bundle as a file, or records why it is missing.
     fn add<T: Serialize>(
         bundle: &mut Bundle,
         (kind, file, what): (&'static str, &str, &str),
         response: Result<T, Failure>,
-    ) -> Result<Option<T>, Failure> {
+    ) -> Result<(), Failure> {
         match response {
-            Ok(answer) => {
-                bundle.add(format!("fleet/{file}.json"), what, document(kind, &answer)?);
-                Ok(Some(answer))
-            }
-            Err(failure) => {
-                bundle.add_missing(what, failure.message);
-                Ok(None)
-            }
+            Ok(answer) => bundle.add(format!("fleet/{file}.json"), what, document(kind, &answer)?),
+            Err(failure) => bundle.add_missing(what, failure.message),
         }
+        Ok(())
     }
     let tokens = session.tokens("").await.map(|items| TokenList { items, ..Default::default() });
-    let tokens = add(bundle, ("TokenList", "tokens", "tokens by their public ids"), tokens)?;
-    names.learn_tokens(&tokens.unwrap_or_default().items);
+    add(bundle, ("TokenList", "tokens", "tokens by their public ids"), tokens)?;
     let locks = session.list(&ListLocksRequest::default()).await.map(|items| LockList { items, ..Default::default() });
     add(bundle, ("LockList", "locks", "lock holders and queues"), locks)?;
     let seal = session.call(async |client| client.fleet().get_seal(GetSealRequest {}).await).await;
     add(bundle, ("Seal", "seal", "data key numbers and the servers that hold them"), seal)?;
-    let cas = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest {}).await).await;
+    let cas = session.call(async |client| client.fleet().get_ca_status(GetCaStatusRequest::default()).await).await;
     add(bundle, ("CaStatus", "ca", "the fleet's root CA pin and rotation status"), cas)?;
     let users = session.list(&ListUsersRequest::default()).await.map(|items| UserList { items, ..Default::default() });
-    let users = add(bundle, ("UserList", "users", "users, their roles, and hashes of their keys"), users)?;
+    add(bundle, ("UserList", "users", "users, their roles, and hashes of their keys"), users)?;
     let failed: Vec<&Node> = fleet.nodes.iter().filter(|node| node.phase() == Phase::Failed).collect();
     for node in failed.iter().take(FAILED_MAX) {
         // Node names can repeat across clusters, so the file is named by ID.
@@ -277,7 +253,7 @@ async fn more_lists(
         bundle
             .add_missing(what, format!("only the first {FAILED_MAX} failed machines are collected; muster logs NAME"));
     }
-    Ok(users.map(|list| list.items))
+    Ok(())
 }
 
 async fn fetch_node_log(session: &Session, node: &Node) -> Result<String, Failure> {

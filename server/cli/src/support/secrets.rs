@@ -56,7 +56,7 @@ static SECRETS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
 
 /// Redacts private keys, tokens and passwords from `text`.
 pub(super) fn redact(text: &str) -> String {
-    let mut text = redact_pem(text, "PRIVATE KEY");
+    let mut text = redact_private_keys(text);
     for secret in SECRETS.iter() {
         let redacted = secret.replace_all(&text, |found: &regex::Captures<'_>| {
             let (before, after) = (&found[1], found.get(2).map_or("", |it| it.as_str()));
@@ -69,22 +69,13 @@ pub(super) fn redact(text: &str) -> String {
     text
 }
 
-/// Splits off the first character of `from` if it completes an escape sequence, that is, if the
-/// preceding text `before` ends with an unescaped backslash. This keeps the `n` of `\n` from being
-/// treated as part of the next word.
-pub(super) fn escape<'a>(before: &str, from: &'a str) -> Option<(&'a str, &'a str)> {
-    let backslashes = before.bytes().rev().take_while(|byte| *byte == b'\\').count();
-    let letter = from.chars().next().map_or(0, char::len_utf8);
-    (backslashes % 2 == 1).then(|| from.split_at(letter))
-}
-
-/// Redacts the bodies of all PEM blocks of `kind`, even if newlines are escaped as in JSON. For a
+/// Redacts the bodies of all private keys in PEM, even if newlines are escaped as in JSON. For a
 /// truncated block, everything that may belong to it is removed.
-pub(super) fn redact_pem(text: &str, kind: &str) -> String {
-    let edge = format!("{kind}-----");
+fn redact_private_keys(text: &str) -> String {
+    let edge = "PRIVATE KEY-----";
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(at) = rest.find(&edge) {
+    while let Some(at) = rest.find(edge) {
         let (head, body) = rest.split_at(at + edge.len());
         // The end of a block whose beginning is missing.
         if let Some(end) = head.rfind("-----END").filter(|end| !head[*end..].contains("-----BEGIN")) {
@@ -97,7 +88,7 @@ pub(super) fn redact_pem(text: &str, kind: &str) -> String {
         out.push_str(MARK);
         let Some(end) = body.find("-----END") else { return out };
         let after = &body[end..];
-        let last = after.find(&edge).map_or(after.len(), |at| at + edge.len());
+        let last = after.find(edge).map_or(after.len(), |at| at + edge.len());
         out.push_str(&after[..last]);
         rest = &after[last..];
     }

@@ -6,7 +6,7 @@ use crate::args::{DoctorArgs, Format};
 use crate::console::testing::mk_console;
 
 fn mk_args(file: PathBuf) -> SupportArgs {
-    SupportArgs { file, host: DoctorArgs::default(), anonymous: false, log_file: None }
+    SupportArgs { file, host: DoctorArgs::default(), log_file: None }
 }
 
 async fn make(args: &SupportArgs) -> (Result<Exit, Failure>, String, String) {
@@ -26,7 +26,7 @@ async fn support_bundle_lists_what_it_could_not_collect_if_no_server_is_configur
     assert_eq!(outcome, Ok(Exit::Done));
     assert!(printed.contains("the fleet") && printed.contains("HOME is not set"), "{printed}");
     assert!(printed.contains("private keys"), "the excluded items are not listed: {printed}");
-    assert!(!stderr.contains("WARNING"), "{stderr}");
+    assert!(printed.contains("not anonymous") && stderr.contains("read it before you send it"), "{printed}{stderr}");
     assert_eq!(std::fs::metadata(&args.file).unwrap().permissions().mode() & 0o777, 0o600);
 
     let unpacked = flate2::read::GzDecoder::new(std::fs::File::open(&args.file).unwrap());
@@ -39,17 +39,6 @@ async fn support_bundle_lists_what_it_could_not_collect_if_no_server_is_configur
     }
     assert_eq!(texts["muster-support/host/server.log"], "token mst-abcdefgh-(left out)\n");
     assert!(printed.starts_with(&texts["muster-support/CONTENTS.txt"]));
-}
-
-#[tokio::test]
-async fn anonymized_bundle_warns_that_it_may_contain_real_names_if_the_servers_cannot_be_queried() {
-    let directory = tempfile::tempdir().unwrap();
-    let args = SupportArgs { anonymous: true, ..mk_args(directory.path().join("a.tar.gz")) };
-    let (outcome, printed, stderr) = make(&args).await;
-    assert_eq!(outcome, Ok(Exit::Done));
-    let not_received = "the fleet did not send its clusters, machines, events, users";
-    assert!(printed.contains("pseudonyms for all names") && printed.contains(not_received), "{printed}");
-    assert!(stderr.contains("WARNING: names may still be in ") && stderr.contains(not_received), "{stderr}");
 }
 
 #[test]
@@ -65,15 +54,11 @@ fn truncated_log_keeps_only_whole_lines() {
 #[tokio::test]
 async fn existing_file_is_not_overwritten() {
     let directory = tempfile::tempdir().unwrap();
-    let args = SupportArgs { anonymous: true, ..mk_args(directory.path().join("a.tar.gz")) };
-    for taken in ["a.tar.gz", "a.tar.gz.names"] {
-        let taken = directory.path().join(taken);
-        std::fs::write(&taken, "mine").unwrap();
-        assert_eq!(make(&args).await.0.unwrap_err().exit, Exit::Conflict);
-        assert_eq!(std::fs::read_to_string(&taken).unwrap(), "mine");
-        std::fs::remove_file(taken).unwrap();
-    }
-    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
+    let args = mk_args(directory.path().join("a.tar.gz"));
+    std::fs::write(&args.file, "mine").unwrap();
+    assert_eq!(make(&args).await.0.unwrap_err().exit, Exit::Conflict);
+    assert_eq!(std::fs::read_to_string(&args.file).unwrap(), "mine");
+    assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1);
 }
 
 #[test]

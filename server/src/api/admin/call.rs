@@ -10,8 +10,8 @@ use tonic::{Request, Status};
 use zeroize::Zeroizing;
 
 use crate::{
-    api::{caller, status},
-    context::{NotAVoter, OperationError, Server, budgets::RateLimiter},
+    api::caller,
+    context::{NotAVoter, OperationError, Server},
 };
 
 /// The maximum length of a request id, in bytes. A UUID has 36 and a trace id has 32.
@@ -113,12 +113,11 @@ pub(crate) fn read_request<T>(request: Request<T>) -> Result<T, Status> {
 }
 
 /// Authenticates the caller of a mutating RPC, and returns the idempotency key and request body.
-/// Fails if this server is not a Raft voter, or the caller has exceeded its rate limit.
+/// Fails if this server is not a Raft voter.
 pub(crate) fn read_mutation<T: MutatingRequest>(
     server: &Server,
     request: Request<T>,
 ) -> Result<(StateRequest, T), Status> {
-    charge(server, &request, &server.budgets.changes, "changes")?;
     let scope = super::confine::scope(server, &request)?;
     let identified = authenticate_mutation(request, scope)?;
     if !server.store.is_voter() {
@@ -155,32 +154,18 @@ fn idempotency_key<T: MutatingRequest>(
     Ok(StateRequest { caller, id: id.to_owned(), digest: Digest(Sha256::digest(encoded.as_slice()).into()), scope })
 }
 
-/// Applies the rate limit on certificate requests, each of which adds an audit record.
-pub(crate) fn limit_rate<T>(server: &Server, request: &Request<T>) -> Result<(), Status> {
-    charge(server, request, &server.budgets.certificates, "certificates")
-}
-
-/// Counts a request against the caller's `budget` of `what`. Administrators of the fleet are exempt.
-fn charge<T>(server: &Server, request: &Request<T>, budget: &RateLimiter, what: &str) -> Result<(), Status> {
-    if !workers_only(server, request) && super::confine::scope(server, request)?.is_fleet() {
-        return Ok(());
-    }
-    let name = caller::user(request)?.name;
-    // Signing in again must not refill the budget.
-    let principal = server.store.read(|state| state.principal_of(&name));
-    budget.take(&principal, std::time::Instant::now()).map_err(|wait| {
-        let message = format!("user {name} has requested too many {what}: retry in {} s", wait.as_secs() + 1);
-        status::with_reason(tonic::Code::ResourceExhausted, message, "RateLimited")
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use muster_proto::admin::v1;
 
     fn mk_body(request_id: &str, reason: &str) -> v1::NodeRequest {
-        v1::NodeRequest { request_id: request_id.into(), node: "n".into(), reason: reason.into(), force: false }
+        v1::NodeRequest {
+            request_id: request_id.into(),
+            node: "n".into(),
+            reason: reason.into(),
+            ..v1::NodeRequest::default()
+        }
     }
 
     #[test]

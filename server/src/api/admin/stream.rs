@@ -9,7 +9,7 @@ use tokio_stream::{Stream, wrappers::ReceiverStream};
 use tokio_util::sync::CancellationToken;
 use tonic::{Code, Response, Status};
 
-use crate::api::status::with_reason;
+use crate::api::{limiter, status::with_reason};
 
 /// The maximum number of stream items queued for one client. Items are produced only when the queue
 /// has room, so a slow client cannot increase memory use.
@@ -83,7 +83,7 @@ where
     let (out, stream) = mpsc::channel(capacity);
     let (reader, stopping) = (out.clone(), stopping.clone());
     // Otherwise each of the nested futures below would reserve room for it.
-    let feed = Box::pin(feed(StreamSender { out }));
+    let feed = limiter::pace(Box::pin(feed(StreamSender { out })));
     tokio::spawn(async move {
         let feed = async {
             // The producer's memory is freed before this waits for a slow client.

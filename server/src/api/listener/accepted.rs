@@ -17,7 +17,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::{DropGuard, WaitForCancellationFutureOwned};
 use tonic::transport::server::Connected;
 
-use super::{Connection, idle::IdleTimeout};
+use super::{CallPolicy, Connection, idle::IdleTimeout};
 use crate::web::connection_limits::ConnectionSlot;
 
 /// A connection that has completed its TLS handshake, or an in-process connection that needs none.
@@ -31,7 +31,7 @@ pub struct Accepted<S = TlsStream<TcpStream>> {
     close_signal: Option<Pin<Box<WaitForCancellationFutureOwned>>>,
     _close_guard: DropGuard,
     _slot: Option<ConnectionSlot>,
-    _node_slot: Option<ConnectionSlot<(), String>>,
+    _principal_slot: Option<ConnectionSlot<(), String>>,
 }
 
 impl Accepted {
@@ -53,19 +53,25 @@ impl<S: AsyncWrite + Unpin> Accepted<S> {
             close_signal,
             _close_guard,
             _slot: None,
-            _node_slot: None,
+            _principal_slot: None,
         }
     }
 
     /// Attaches an idle timeout and the guards that count this connection against the listener's
     /// connection limits until it is dropped.
-    pub(super) fn limited(
-        self,
-        idle_timeout: Option<IdleTimeout>,
-        slot: ConnectionSlot,
-        node_slot: Option<ConnectionSlot<(), String>>,
-    ) -> Self {
-        Self { idle_timeout, _slot: Some(slot), _node_slot: node_slot, ..self }
+    pub(super) fn limited(self, idle_timeout: Option<IdleTimeout>, slot: ConnectionSlot) -> Self {
+        Self { idle_timeout, _slot: Some(slot), ..self }
+    }
+
+    /// Attaches the guard that counts this connection against the limit of its user or node.
+    pub(crate) fn counted(self, slot: ConnectionSlot<(), String>) -> Self {
+        Self { _principal_slot: Some(slot), ..self }
+    }
+
+    /// Sets how the limiter treats this connection's calls.
+    pub(crate) fn with_call_policy(mut self, policy: CallPolicy) -> Self {
+        self.connection.call_policy = policy;
+        self
     }
 
     /// Wraps an in-process connection whose caller has already been authenticated.

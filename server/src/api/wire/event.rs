@@ -20,7 +20,6 @@ pub fn render(state: &State, event: &Event) -> Wire {
         r#type: if event.warning { Type::Warning } else { Type::Normal }.into(),
         reason: Reason::from_str_name(event.reason.name()).unwrap_or_default().into(),
         message: event.message.to_string(),
-        user_reason: event.message.user_reason().unwrap_or_default().to_owned(),
         cluster: cluster_name.or_else(|| cluster.map(ToString::to_string)).unwrap_or_default(),
         node_id: node.map(ToString::to_string).unwrap_or_default(),
         server_id: event.server.unwrap_or_default(),

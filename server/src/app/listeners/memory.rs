@@ -13,7 +13,8 @@ use super::{
 };
 use crate::{
     api::{
-        listener::{ARRIVING_MAX, CLIENT_HELLO_MAX, PER_NODE_MAX},
+        limiter::NODE_POOL,
+        listener::{ARRIVING_MAX, CLIENT_HELLO_MAX},
         peers::PEERS,
     },
     boot::CHUNK_BYTES,
@@ -60,7 +61,7 @@ pub fn shares() -> Vec<(&'static str, u64)> {
         ("discovery", DISCOVERY.connections, https),
         ("browsers", BROWSERS.connections, https + SIGN_IN_BYTES_MAX),
         ("nodes, users and servers", NODES.connections + USERS.connections + PEERS.connections, ATTACHED),
-        ("hostile nodes", HOSTILE_NODES * PER_NODE_MAX, machine_connection_bytes(MACHINES_CALLS, FROM_AGENTS_MAX)),
+        ("hostile nodes", HOSTILE_NODES * NODE_POOL.each, machine_connection_bytes(MACHINES_CALLS, FROM_AGENTS_MAX)),
         ("the state and a snapshot of it", 2, STATE_BYTES_MAX as usize),
     ];
     rows.map(|(what, count, bytes)| (what, count as u64 * bytes as u64)).into()

@@ -77,6 +77,7 @@ fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<Stri
             "this completes an undo: the cluster keeps its ORIGINAL keys, and the new ones are distrusted",
         ),
         (replaces, "if a Muster server was compromised, first rotate the fleet's keys (docs/clusters/rotate-ca.md)"),
+        (replaces, "a stolen CA key gives root on every node: only a reinstall removes what an attacker left there"),
         (!replaces && control_planes == 1, "the API is unavailable while the only control plane restarts in each pass"),
         (
             intent.action.is_none(),
@@ -85,6 +86,11 @@ fn warnings(cluster: &Cluster, intent: &Intent, control_planes: u32) -> Vec<Stri
         (
             has_ca && intent.from == RotationPass::Trust && keys::forbids_cross_signing(cluster),
             "the CA has a path length of 0, so running Pods lose the API in the reissue pass: use --until trust, and restart them first",
+        ),
+        (
+            has_ca && intent.restarts_pods && intent.action.is_none(),
+            "the Pods that mount the cluster CA are restarted: by a rollout if their Deployment can start the new Pod first, \
+             and otherwise by eviction; --no-restart-pods leaves them",
         ),
         (has_ca && intent.until.is_final(), &kubeconfigs),
         (
@@ -101,8 +107,10 @@ fn describe(remaining: &Remaining) -> impl Iterator<Item = String> {
         (&remaining.nodes.unmanaged, "Nodes have no agent, and must be adopted first or join again"),
         (&remaining.nodes.excluded, "locked or removed nodes get no keys"),
         (&remaining.token_secrets, "legacy token Secrets stop working until you clear their data.token"),
-        (&remaining.restartable_pods, "Pods predate the new CA, and can be restarted within their budgets"),
+        (&remaining.restartable_pods, "Pods predate the new CA, and can be restarted"),
         (&remaining.other_pods, "Pods predate the new CA, and you must restart them"),
+        (&remaining.outages.certain, "workloads will be DOWN while their only Pod restarts"),
+        (&remaining.outages.possible, "workloads will be down unless another Node can run their new Pod"),
     ];
     lists
         .into_iter()
@@ -138,7 +146,16 @@ pub(super) async fn build(server: &Server, cluster: &Cluster, intent: &Intent) -
             }
         } else if intent.action.is_none() {
             plan.blockers.extend(Box::pin(kubernetes::check_start(server, cluster, &intent.keys)).await.err());
+            if plan.blockers.is_empty() && intent.keys.contains(&SigningKey::Cluster) {
+                match Box::pin(kubernetes::outages(server, cluster)).await {
+                    Ok(found) => remaining.outages = found,
+                    Err(why) => plan.warnings.push(format!("the workloads cannot be inspected: {why}")),
+                }
+            }
         }
+    }
+    if !intent.restarts_pods {
+        remaining.outages = Default::default();
     }
     plan.warnings.extend(describe(&remaining));
     CaRotationPlan {

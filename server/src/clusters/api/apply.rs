@@ -217,7 +217,13 @@ async fn update(
         Box::pin(virtual_ip::check(server, cluster, &command.spec)).await?;
     }
     let start = StartRollout { cluster: cluster.id.clone(), from: String::new(), releases, options };
-    let plan = Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, (dry_run, is_preview))).await?;
+    let is_deferred = server.store.read(|state| command.defers_rollout(state, &start));
+    let plan = if is_deferred {
+        notes.push(rollout::DEFERRED.to_owned());
+        None
+    } else {
+        Box::pin(rollout::plan(server, &mut command, start, &next.removed_keys, (dry_run, is_preview))).await?
+    };
     let starts = plan.as_ref().filter(|plan| !plan.unchanged);
     let changes = rollout::changes(&joined, cluster, &command.spec, &next.changed_files, starts);
     let is_unchanged = changes.is_empty() && starts.is_none() && !has_generation;
@@ -227,7 +233,8 @@ async fn update(
     }
     let now_ms = server.store.now_ms();
     let lost = server.store.read(|state| impact::disruptions(state, cluster, &command.spec, now_ms));
-    let restarts = starts.filter(|plan| plan.disruptive).map(|_| "the change restarts cluster components".to_owned());
+    let is_disruptive = starts.is_some_and(|plan| plan.disruptive) || (is_deferred && has_generation);
+    let restarts = is_disruptive.then(|| "the change restarts cluster components".to_owned());
     let disruptions: Vec<String> = lost.iter().chain(deletions).cloned().chain(restarts).collect();
     if !(dry_run || force || disruptions.is_empty()) {
         return Err(ProposeError::Refused(Refusal::NeedsForce(disruptions.join("; ").into())).into());

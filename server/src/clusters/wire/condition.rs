@@ -99,9 +99,20 @@ fn joined_ms(node: &Node) -> Option<u64> {
 
 /// Returns the condition for the cluster's most urgent certificate problem, if there is one.
 fn certificates(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Condition> {
-    if let Some(why) = state.why_keys_are_stale(cluster) {
-        return Some(Condition::new(False, "StaleKeys", why.to_string()));
+    if let Some(node) = &cluster.pki.exposed_by {
+        let why = format!("2 machines have held the keys of {node}, and the copy may have received its secrets");
+        return Some(Condition::new(False, "KeysExposed", why));
     }
+    let expiry = certificate_expiry(state, cluster, now_ms);
+    // A worker's claim must not hide an expiry.
+    let stale = match &expiry {
+        Some(condition) if condition.status == False => state.why_keys_are_stale(cluster),
+        Some(_) | None => state.why_keys_may_be_stale(cluster),
+    };
+    stale.map(|why| Condition::new(False, "StaleKeys", why.to_string())).or(expiry)
+}
+
+fn certificate_expiry(state: &State, cluster: &Cluster, now_ms: u64) -> Option<Condition> {
     let planes = certificate_renewal::wire::render(state, cluster, now_ms);
     // The CAs reported by the nodes reflect manual rotations, so they take precedence over the
     // stored ones.

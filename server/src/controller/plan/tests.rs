@@ -160,6 +160,7 @@ impl World {
             stream: None,
             key: None,
             instance: 0,
+            was_taken_over: false,
         };
         self.state.apply_command(self.now_ms, hello).expect("hello");
         self.attached.insert(node);

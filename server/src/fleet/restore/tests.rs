@@ -83,6 +83,7 @@ fn restore_reencrypts_all_secrets_with_new_key() {
             | SecretName::Bmc(..)
             | SecretName::OidcClient(_)
             | SecretName::StandbyKey(..)
+            | SecretName::RestoreKey(..)
             | SecretName::ManagedFiles(..)
             | SecretName::SnapshotFiles(..)
             | SecretName::SnapshotKey(..) => &plain,

@@ -2,7 +2,7 @@
 //! jobs need are encrypted with the node's public key. Only Raft voters build this message.
 
 use muster_proto::join::v1::{Instruction as WireInstruction, Sealed};
-use muster_state::{Bytes, Digest, NodeId, State, command::Release};
+use muster_state::{Digest, NodeId, State, command::Release};
 use muster_trust::sealing::SealedToNode;
 
 use crate::{
@@ -18,7 +18,6 @@ use crate::{enrolment::signing, join};
 pub(super) struct CurrentInstruction {
     pub(super) instruction: Instruction,
     revision: u64,
-    sealing_key: Bytes,
 }
 
 /// Returns the jobs that the node's agent must currently run, or `None` if `key` does not belong to
@@ -26,8 +25,9 @@ pub(super) struct CurrentInstruction {
 pub(super) fn current(state: &State, id: &NodeId, key: &Digest) -> Option<CurrentInstruction> {
     // After a renewal, the old key no longer belongs to the node.
     let node = state.nodes.get(id).filter(|node| node.owns_key(key) && node.placement().is_some())?;
-    let (revision, sealing_key) = (node.revision, node.identity.sealing_key.clone());
-    Some(CurrentInstruction { instruction: instruction::for_node(state, id)?, revision, sealing_key })
+    // The holder of a contested key must reconnect, to learn that it needs new keys.
+    let instruction = instruction::for_node(state, id).filter(|_| !node.is_contested())?;
+    Some(CurrentInstruction { instruction, revision: node.revision })
 }
 
 /// Builds the message that tells an agent which jobs to run, with each payload encrypted to the
@@ -44,11 +44,11 @@ pub(super) async fn finish(
     (node, key): (&NodeId, Digest),
     current: &CurrentInstruction,
 ) -> Result<WireInstruction, SignError> {
-    let CurrentInstruction { instruction: now, revision, sealing_key } = current;
+    let CurrentInstruction { instruction: now, revision } = current;
     let mut message: WireInstruction = join::wire::render(now, *revision);
     for (step, wire_step) in now.jobs.iter().zip(&mut message.steps) {
         if step.needs_payload() && !now.hold {
-            match release_payload(server, (node, key), (now.attempt, step), sealing_key).await? {
+            match release_payload(server, (node, key), (now.attempt, step)).await? {
                 Some(SealedToNode { enc, ciphertext }) => wire_step.payload = Some(Sealed { enc, ciphertext }),
                 None => wire_step.open = false,
             }
@@ -63,11 +63,15 @@ async fn release_payload(
     server: &Server,
     (node, key): (&NodeId, Digest),
     (attempt, step): (u32, &InstructionJob),
-    sealing_key: &Bytes,
 ) -> Result<Option<SealedToNode>, SignError> {
     let release = Release { node: node.clone(), attempt, job: step.id.clone(), key, caller: server.spiffe.clone() };
     match server.store.propose(release).await {
-        Ok(()) => signing::payload(server, node, (attempt, step), sealing_key).await,
+        Ok(()) => {
+            let recipient = || server.store.read(|state| state.recipient(node, &key)).map_err(|_| SignError::Moved);
+            let sealed = signing::payload(server, node, (attempt, step), &recipient()?).await?;
+            // The payload is built from a later state, which may have the keys that end a compromise.
+            recipient().map(|_| sealed)
+        }
         Err(ProposeError::Refused(refusal)) => {
             tracing::info!(%node, step = %step.id, why = %refusal, "payload release refused");
             Err(SignError::Moved)

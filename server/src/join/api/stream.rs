@@ -65,8 +65,8 @@ impl NodeStream {
         let command = RecordHello { key: Some(self.node.key), instance: self.instance, ..self.hello_command(*hello)? };
         self.server.store.propose(command).await.map_err(|error| super::identity_status(error.into()))?;
         // Recording the hello may have detected a copied key and locked the node.
-        let locked = self.server.store.read(|state| state.nodes.get(&self.node.id)?.locked.clone());
-        locked.map_or(Ok(()), |reason| Err(status::refusal_status(&Refusal::Locked(reason))))
+        let refusal = self.server.store.read(|state| state.nodes.get(&self.node.id)?.check_unlocked().err());
+        refusal.map_or(Ok(()), |refusal| Err(status::refusal_status(&refusal)))
     }
 
     fn hello_command(&self, hello: Hello) -> Result<RecordHello, Status> {
@@ -84,6 +84,7 @@ impl NodeStream {
             stream: Some(self.attachment()),
             key: None,
             instance: 0,
+            was_taken_over: hello.was_taken_over,
         })
     }
 
@@ -249,7 +250,11 @@ async fn instruct(stream: &NodeStream, sent: &mut Option<Instruction>) -> Result
         Some((instruction::current(state, &node.id, &node.key)?, is_superseded))
     });
     let Some((current, is_superseded)) = found else {
-        metrics::authentication_failed(AuthenticationFailure::Unknown);
+        // An agent keeps its stream until it has opened one with its renewed key.
+        let is_renewed = |state: &muster_state::State| state.node_of_key(&node.key).is_some_and(|it| it.id == node.id);
+        if !server.store.read(is_renewed) {
+            metrics::authentication_failed(AuthenticationFailure::Unknown);
+        }
         return Err(Status::permission_denied("this node certificate is no longer accepted; see `muster get nodes`"));
     };
     if is_superseded {
@@ -337,6 +342,7 @@ fn last_hello(stream: &NodeStream) -> Option<RecordHello> {
             stream: Some(stream.attachment()),
             key: None,
             instance: 0,
+            was_taken_over: false,
         })
     })
 }
@@ -357,7 +363,7 @@ async fn record_report(server: &Server, node: &NodeCaller, report: Report) -> Re
     }
     server.budgets.wait_for_node_write(&node.id).await;
     match server.store.propose(report).await {
-        Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_)) => {
+        Err(ProposeError::Refused(refusal)) if !matches!(refusal, Refusal::Locked(_) | Refusal::KeyCopied { .. }) => {
             tracing::warn!(node = %node.id, job = job.as_str(), why = %refusal, "agent report refused");
             Ok(())
         }

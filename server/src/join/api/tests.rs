@@ -145,7 +145,8 @@ async fn certificate_renewal_requires_current_node_key() {
     let proof = machine.proof(server, |statement| TokenProof::new(TOKEN, Purpose::Machine, statement));
     let node = enrol(server, proof).await.unwrap().node;
     let renew = |key| {
-        let renewal = Renewal { key, generation: 1, csr: Bytes(next.request()), device_key: None };
+        let sealing_key = Bytes(next.sealing.public().as_bytes().to_vec());
+        let renewal = Renewal { key, generation: 1, csr: Bytes(next.request()), sealing_key, device_key: None };
         signing::certify(server, node.clone(), Some(renewal))
     };
     let refused = renew(Digest([9; 32])).await;

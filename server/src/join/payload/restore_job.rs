@@ -32,8 +32,9 @@ pub(super) fn render(server: &Server, records: &Records) -> anyhow::Result<Paylo
     let version = KubernetesVersion::parse(&snapshot.content.kubernetes_version).unwrap_or(inputs.version);
     let rendered = render_init(&InitInputs { version, ..inputs })?;
 
-    let mut files = pki_files::render(server, cluster)?;
-    files.extend(pki_files::update(cluster, |_| true));
+    let restored = cluster.with_restore_keys();
+    let mut files = pki_files::render(server, &restored)?;
+    files.extend(pki_files::update(&restored, |_| true));
     files.extend(configuration::pool_files(server, cluster, generation, pool)?);
     let applied = Zeroizing::new(serde_json::to_vec(&cluster.configuration_of(node, generation))?);
     files.push(File { path: APPLIED_PATH.to_owned(), mode: 0o600, content: applied, transient: false });

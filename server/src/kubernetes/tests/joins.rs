@@ -225,7 +225,7 @@ async fn node_is_marked_failed_if_its_kubeadm_join_configuration_is_invalid() {
     world.server.store.propose(UpdateCluster::new(cluster.id, cluster.revision, spec)).await.unwrap();
     let now = world.state(|state| instruction::for_node(state, &node)).unwrap();
     let step = now.jobs.iter().find(|step| step.needs_payload()).unwrap();
-    let key = world.node(&node).identity.sealing_key;
+    let key = world.state(|state| state.recipient(&node, &state.nodes[&node].identity.key)).unwrap();
     let payload = crate::enrolment::signing::payload(&world.server, &node, (now.attempt, step), &key).await;
     assert!(payload.is_ok_and(|payload| payload.is_none()));
     let failure = world.node(&node).failure.unwrap();

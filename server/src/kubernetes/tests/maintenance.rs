@@ -188,7 +188,7 @@ async fn health_check_after_a_drain_reports_the_pod_that_it_is_waiting_for() {
     let mut drained = Box::pin(sync(&client, &drain_of("w1", DrainOptions::default()), &[])).await.unwrap();
     let pods = serde_json::from_value(json!([{ "namespace": "shop", "selector": "app=db" }])).unwrap();
     let daemons = drained.nodes.remove(0).daemons.unwrap();
-    let check = NodeCheck { name: "w1".into(), daemons, has_rebooted: false, pods };
+    let check = NodeCheck { name: "w1".into(), daemons: Some(daemons), has_rebooted: false, pods };
     let verify = Drain { verify: vec![check], reads_leases: true, ..Drain::default() };
     let waits_for = async || Box::pin(sync(&client, &verify, &[])).await.unwrap().verified["w1"].clone();
 

@@ -58,7 +58,7 @@ impl Fixture {
         let files = vec![AddonFile { name: "a.yaml".into(), gzip: encoder.finish().unwrap() }];
         let source =
             AddonSource { name: "a".into(), namespace: "net".into(), mode: mode.into(), files, ..Default::default() };
-        let addons = wire::parse(Some(AddonSources { items: vec![source] })).await.unwrap().unwrap();
+        let addons = wire::parse(AddonSources { items: vec![source] }, wire::Content::Parse).unwrap();
         let cluster = Box::new(self.cluster());
         Box::pin(Plan::new(&self.world.server, &cluster, &cluster.spec, addons)).await.unwrap()
     }

@@ -315,11 +315,15 @@ async fn unready_selected_pod(api: &Client, pods: &PodSelector) -> Result<Option
 }
 
 async fn unready_daemon_pod(api: &Client, check: &NodeCheck) -> Result<Option<String>, LinkError> {
-    if check.daemons.is_empty() {
+    if check.daemons.as_ref().is_some_and(Vec::is_empty) {
         return Ok(None);
     }
     let pods = list::<Pod>(api, &format!("{}&{CACHED}", pod::on_node(&check.name))).await?;
-    for before in &check.daemons {
+    let present = || {
+        let current = pods.iter().filter_map(pod::of_daemon_set);
+        current.map(|now| DaemonPod { daemon_set: now.daemon_set, ..DaemonPod::default() }).collect()
+    };
+    for before in &check.daemons.clone().unwrap_or_else(present) {
         let Some(why) = daemon_wait(before, check.has_rebooted, &pods) else { continue };
         let (namespace, name) = before.daemon_set.split_once('/').unwrap_or_default();
         let set = get::<DaemonSet>(api, &format!("/apis/apps/v1/namespaces/{namespace}/daemonsets/{name}")).await?;

@@ -74,8 +74,8 @@ pub(crate) async fn inspect_and_plan(
     plan
 }
 
-/// Plans the update of the nodes that lack the published generation, if there are any, and records the
-/// plan. Returns the time until the next call.
+/// Plans a deferred rollout or the update of the nodes that lack the published generation, if one is due,
+/// and records the plan. Returns the time until the next call.
 pub(super) async fn plan_automatically(server: &Server, id: &ClusterId) -> Result<Duration, LinkError> {
     let due = server.store.read(|state| {
         let cluster = state.clusters.get(id).filter(|cluster| state.has_missed_generation(cluster))?;

@@ -91,7 +91,7 @@ pub(crate) fn is_ready(pod: &Pod) -> bool {
     !is_terminating(pod) && has_ready_condition(pod)
 }
 
-pub(super) fn is_unschedulable(pod: &Pod) -> bool {
+pub(crate) fn is_unschedulable(pod: &Pod) -> bool {
     conditions(pod).iter().any(|it| it.type_ == "PodScheduled" && or_empty(&it.reason) == "Unschedulable")
 }
 

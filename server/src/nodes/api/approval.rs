@@ -16,6 +16,7 @@ use crate::api::admin::{
     resolve,
 };
 use crate::{
+    api::limiter,
     clusters::wire::parse_node_name,
     context::{OperationError, Server},
     nodes::wire::parse_fingerprint,
@@ -56,10 +57,16 @@ pub(crate) async fn approve_all(
         let problem = format!("exceeds the limit of {} in one request; send several", muster_proto::APPROVALS_MAX);
         return Err(OperationError::invalid("approvals", problem).into());
     }
-    let approve_one = |approval| {
+    let approve_one = |(index, approval)| {
         let request = Request::from_parts(metadata.clone(), extensions.clone(), approval);
         async move {
-            match approve(server, request).await {
+            // The call itself has counted as one change.
+            let charged = if index == 0 { Ok(()) } else { limiter::charge_change() };
+            let approved = match charged {
+                Ok(()) => approve(server, request).await,
+                Err(refusal) => Err(refusal),
+            };
+            match approved {
                 Ok(node) => Ok(Approval { node: Some(node.into_inner()), refusal: String::new() }),
                 Err(status) if REFUSALS.contains(&status.code()) => {
                     Ok(Approval { node: None, refusal: status.message().to_owned() })
@@ -69,7 +76,8 @@ pub(crate) async fn approve_all(
             }
         }
     };
-    let approvals = stream::iter(body.approvals).map(approve_one).buffered(APPROVALS_IN_FLIGHT).try_collect().await?;
+    let approvals =
+        stream::iter(body.approvals).enumerate().map(approve_one).buffered(APPROVALS_IN_FLIGHT).try_collect().await?;
     Ok(Response::new(ApproveNodesResponse { approvals }))
 }
 

@@ -17,6 +17,9 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
         // Suggest no command, because an approval would replace the node's existing record.
         return Wire { from: from.clone(), has_duplicate_hardware: true, rejoins_automatically: true, ..rendered };
     }
+    if let Some(node) = state.contested_node_of(machine) {
+        return render_claimant(node, Wire { from: from.clone(), ..rendered });
+    }
     let (duplicate, undoable, former) =
         (state.hardware_match_of(machine), state.undoable(machine), state.previous_name(machine));
     let to = suggested.as_ref();
@@ -75,6 +78,16 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
         has_caveat: has_note,
         ..rendered
     }
+}
+
+/// Adds the advice for a machine that claims to be `node`, whose keys are contested.
+fn render_claimant(node: &Node, rendered: Wire) -> Wire {
+    let message = format!(
+        "it claims to be {}, whose keys 2 machines hold: use the fingerprint on the real machine's console, and deny \
+         any other",
+        node.label()
+    );
+    Wire { has_duplicate_hardware: true, has_caveat: true, message, next: super::rebind_command(node), ..rendered }
 }
 
 /// Explains why a machine still needs approval although it has the same TPM or firmware key as an

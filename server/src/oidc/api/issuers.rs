@@ -46,8 +46,10 @@ pub(crate) async fn apply(server: &Server, request: Request<ApplyIssuerRequest>)
     let (name, secret) = (body.name, Zeroizing::new(body.client_secret));
     check_label(&name).map_err(|why| OperationError::invalid("name", why))?;
     let spec = parse_spec(server, body.spec.unwrap_or_default())?;
-    if spec.client_id.is_none() && !(secret.is_empty() && spec.scopes.is_empty()) {
-        return Err(OperationError::invalid("spec.clientId", "is required with scopes or a client secret").into());
+    if spec.client_id.is_none() && (!secret.is_empty() || !spec.scopes.is_empty() || spec.device_flow) {
+        return Err(
+            OperationError::invalid("spec.clientId", "is required with scopes, deviceFlow or a client secret").into()
+        );
     }
     check_provider(server, &name, &spec).await?;
     let keys = server.keys()?;
@@ -86,14 +88,14 @@ async fn check_provider(server: &Server, name: &str, spec: &IssuerSpec) -> Resul
 }
 
 fn parse_spec(server: &Server, wire: wire::IssuerSpec) -> Result<IssuerSpec, OperationError> {
-    let wire::IssuerSpec { url, certificate_authority, client_id, scopes, rules } = wire;
+    let wire::IssuerSpec { url, certificate_authority, client_id, scopes, device_flow, rules } = wire;
     https_url(&url).map_err(|why| OperationError::invalid("spec.url", why))?;
     let [certificate_authority, client_id] =
         [certificate_authority, client_id].map(|it| (!it.is_empty()).then_some(it));
     if let Some(pem) = &certificate_authority {
         provider::check_authority(pem).map_err(|why| OperationError::invalid("spec.certificateAuthority", why))?;
     }
-    let mut spec = IssuerSpec { url, certificate_authority, client_id, scopes, rules: Vec::new() };
+    let mut spec = IssuerSpec { url, certificate_authority, client_id, scopes, device_flow, rules: Vec::new() };
     for (index, wire::AccessRule { claims, role, clusters, fleet }) in rules.into_iter().enumerate() {
         let invalid = |why: &str| OperationError::invalid(format!("spec.rules[{index}]"), why);
         let role = role.parse().map_err(|_| invalid("needs the role viewer, approver or admin"))?;
@@ -110,7 +112,7 @@ fn parse_spec(server: &Server, wire: wire::IssuerSpec) -> Result<IssuerSpec, Ope
 /// Renders an issuer, or only its name if it no longer exists.
 fn render(server: &Server, state: &State, name: &str) -> wire::Issuer {
     let named = wire::Issuer { name: name.to_owned(), ..wire::Issuer::default() };
-    let Some(Issuer { spec, client_secret, .. }) = state.issuers.get(name) else { return named };
+    let Some(Issuer { spec, disabled_rules, client_secret, .. }) = state.issuers.get(name) else { return named };
     let rule = |AccessRule { claims, role, scope }: &AccessRule| wire::AccessRule {
         claims: claims.clone(),
         role: role.to_string(),
@@ -123,10 +125,12 @@ fn render(server: &Server, state: &State, name: &str) -> wire::Issuer {
             certificate_authority: spec.certificate_authority.clone().unwrap_or_default(),
             client_id: spec.client_id.clone().unwrap_or_default(),
             scopes: spec.scopes.clone(),
+            device_flow: spec.device_flow,
             rules: spec.rules.iter().map(rule).collect(),
         }),
         audience: audience(server, spec),
         has_client_secret: client_secret.is_some(),
+        disabled_rules: disabled_rules.iter().map(rule).collect(),
         ..named
     }
 }

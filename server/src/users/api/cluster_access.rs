@@ -32,7 +32,6 @@ pub(crate) async fn issue(
 ) -> RpcResult<ClusterCertificate> {
     let UserCaller { spiffe: caller, name: user } = caller::user(&request)?;
     let user_key = Digest(*caller::user_peer(&request)?.spki_fingerprint.as_bytes());
-    call::limit_rate(server, &request)?;
     let role = call::role(server, &request);
     let body = read_request(request)?;
     let cluster = Box::new(server.store.read(|state| resolve::cluster(state, "cluster", &body.cluster).cloned())?);

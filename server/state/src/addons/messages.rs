@@ -11,5 +11,5 @@ messages! {
     addon_ready(name) = "add-on {name} is ready";
     addon_needs_control_plane() = "the cluster has no control plane yet";
     addons_of_cluster(names, cluster) = "add-ons [{names}] of cluster {cluster}";
-    addon_revision(all, name, revision) = "{all}: revision {revision} of {name}";
+    addon_revision(all, name, revision) = "revision {revision} of {name}, among the {all}";
 }

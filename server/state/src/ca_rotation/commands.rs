@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_cluster::ca_rotation::SigningKey;
 use serde::{Deserialize, Serialize};
 
-use super::record::{KeyPair, Rotation, RotationOptions, RotationPass, Slots};
+use super::record::{KeyPair, RotationOptions, RotationPass};
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State, TokenId,
+    ClusterId, NodeId, Reason, Refusal, State,
     disruption::control_planes::why_unable,
     maintenance::{
         commands::start_rollout::begin_rollout,
@@ -65,13 +65,17 @@ impl State {
     ) -> Vec<Message> {
         let replaces = until == RotationPass::Replace;
         let other = cluster.maintenance.running().filter(|rollout| rollout.rotation.is_none());
-        let is_replaced =
-            |key| new_keys.is_some_and(|new| new.contains(key)) || cluster.why_not_rotatable(*key).is_some();
+        let stale = match new_keys.map(|new| new.is_superset(&cluster.rotatable_keys())) {
+            Some(true) if replaces => None,
+            // The new revision would hide every claim, and the other keys would stay.
+            Some(false) => self.why_keys_may_be_stale(cluster),
+            Some(true) | None => self.why_keys_are_stale(cluster),
+        };
         let mut all = vec![
             cluster.is_restoring().then(msg::cluster_is_restored),
             cluster.may_be_outdated().then(msg::rotation_needs_current_records),
             other.map(|rollout| msg::rollout_in_progress(&rollout.target())),
-            self.why_keys_are_stale(cluster).filter(|_| !(replaces && SigningKey::ALL.iter().all(is_replaced))),
+            stale,
         ];
         let Some(keys) = new_keys else { return all.into_iter().flatten().collect() };
         let omitted = SigningKey::ALL.iter().find(|key| cluster.is_rotating(**key) && !keys.contains(key));
@@ -79,7 +83,7 @@ impl State {
         all.extend([
             keys.is_empty().then(msg::rotation_needs_keys),
             if replaces { omitted.map(|key| msg::rotation_omits_key(key)) } else { cluster.unfinished_rotation() },
-            joined.next().is_none().then(msg::rotation_needs_control_plane),
+            joined.next().is_none().then(|| msg::rotation_needs_control_plane(&cluster.spec.name)),
         ]);
         all.extend(keys.iter().map(|key| cluster.why_not_rotatable(*key)));
         let takes_part = |node: &&Node| !(node.steps.is_empty() || (replaces && node.locked.is_some()));
@@ -87,8 +91,9 @@ impl State {
             let why = why_unable(node, JobKind::UpdateControlPlanePki)
                 .or_else(|| (!node.has_joined()).then(msg::not_joined_yet))
                 .or_else(|| node.maintenance.removal.as_ref().map(|_| msg::node_is_being_removed()))
-                .or_else(|| node.why_not_back())?;
-            Some(msg::rotation_needs_node(&node.label(), &why))
+                .or_else(|| node.why_not_back())
+                .or_else(|| self.why_release_needs_consent(node).and(self.why_secrets_are_withheld(node)))?;
+            Some(msg::rotation_needs_node(&node.label(), &why, &cluster.spec.name))
         }));
         all.into_iter().flatten().collect()
     }
@@ -163,7 +168,7 @@ impl RotateClusterCa {
 
 impl Node {
     /// Checks whether a job of a rotation is what has stopped the node's maintenance.
-    pub(crate) fn has_failed_rotation(&self) -> bool {
+    pub fn has_failed_rotation(&self) -> bool {
         let last = self.jobs.iter().rfind(|job| job.is_maintenance());
         self.maintenance.failure.is_some()
             && last.is_some_and(|job| job.kind.updates_pki() && self.failed_job(job.kind).is_some())
@@ -179,27 +184,8 @@ fn begin(
 ) {
     let wall_ms = state.wall_ms(state.now_ms);
     let Some(cluster) = state.clusters.get_mut(id) else { return };
-    cluster.pki.rotated.extend(new.keys());
-    let keys =
-        new.into_iter().filter_map(|(key, standby)| Some((key, Slots { active: cluster.trusted(key)?, standby })));
-    cluster.pki.rotation =
-        Some(Rotation { pass, is_verified: false, is_undone: false, keys: keys.collect(), cross_signed });
-    // The imported kubeconfig would stop working, so the leader changes to certificates of its own.
-    let ends_kubeconfig = cluster.is_rotating(SigningKey::Cluster) || cluster.is_rotating(SigningKey::ServiceAccount);
-    if ends_kubeconfig && cluster.issues_certificates() && cluster.credentials.take().is_some() {
-        cluster.rbac_installed = false;
-    }
-    let rotates_ca = cluster.is_rotating(SigningKey::Cluster);
-    if rotates_ca {
-        cluster.pki.tokens_from_ms = wall_ms;
-    }
-    // Join commands hold the old pin or certificate key. A running join keeps its token, unless that may be stolen.
-    let ended = state.bootstrap_tokens_of(id).filter(|it| it.purpose.node().is_none() || pass == RotationPass::Replace);
-    ended
-        .map(|token| token.id.clone())
-        .collect::<Vec<TokenId>>()
-        .iter()
-        .for_each(|it| state.revoke_bootstrap_token(it));
+    cluster.begin_rotation(new, cross_signed, pass, wall_ms);
+    state.revoke_tokens_for_rotation(id, pass);
     state.enter_rotation_pass(id, pass);
 }
 

@@ -21,13 +21,31 @@ messages! {
     rotation_of_external_etcd() = "the etcd key cannot be rotated, because etcd is external";
     rotation_ends_credentials() =
         "the service-account key cannot be rotated, because Muster authenticates with a token and does not have ca.key";
-    rotation_needs_control_plane() = "no control plane has an agent: adopt them with `muster node adopt`";
-    rotation_needs_node(node, why) =
-        "control plane {node} cannot get the keys ({why}): repair or remove it, or lock it and use --compromised";
+    rotation_needs_control_plane(cluster) =
+        "no control plane has an agent: adopt them with `muster node adopt`, or run `muster cluster restore {cluster}` if \
+         they are lost";
+    rotation_needs_node(node, why, cluster) =
+        "control plane {node} cannot get the keys ({why}): repair or remove it, or lock it and use --compromised. If most \
+         control planes are lost, run `muster cluster restore {cluster}`";
     rotation_needs_current_records() =
         "Muster's records may lack a lock or a removal: check them, then run `muster cluster resume`";
-    keys_older_than_cluster(node) =
-        "Muster's keys are stale, because {node} has those of a later CA rotation: restore a newer backup of the fleet, \
-         or replace all keys with `muster cluster rotate-ca --compromised`";
+    claimant(node) = "{node}";
+    pending_claimant(node) = "{node} (pending approval)";
+    command_arguments(first, next) = "{first} {next}";
+    later_keys_claimed(nodes) = "these nodes claim the keys of a later CA rotation, so Muster's keys are stale: {nodes}";
+    later_generation_claimed(nodes) =
+        "these nodes claim a later configuration than Muster has: {nodes}. Apply the current cluster file after the restore";
+    keys_not_reported(nodes) =
+        "Muster cannot tell whether its keys are stale, because these workers have not reported since its records were \
+         restored: {nodes}. If the CAs were rotated after the backup, wait for their agents";
+    keys_older_than_cluster(claimed, advice, lock) = "{claimed}. Fix: restore a newer backup of the fleet, or {advice}. {lock}";
+    advice_to_lock(nodes) = "If a claim is false, withdraw it with `muster node lock {nodes}`";
+    advice_to_resume_first(cluster) = "`muster cluster resume {cluster}` and then ";
+    advice_to_replace_keys(resume, cluster) = "replace all keys with {resume}`muster cluster rotate-ca {cluster} --compromised`";
+    advice_after_restore(advice) = "wait for the cluster's restore. If the claims remain, {advice}";
+    advice_without_control_planes(cluster) =
+        "reconnect and approve the control planes. If they are lost, run `muster cluster restore {cluster}`, which replaces \
+         all keys";
+    secret_restore_key(key, cluster) = "the {key} key for the restore of cluster {cluster}";
     secret_standby_key(key, cluster) = "the standby {key} key of cluster {cluster}";
 }

@@ -22,6 +22,13 @@ pub struct Pki {
     pub retired: Vec<String>,
     /// When the last rotation of the cluster CA began, in Unix milliseconds. Older bootstrap tokens are deleted.
     pub tokens_from_ms: u64,
+    /// The revision at which keys were last replaced without an overlap, or 0. Each node must replace its own
+    /// keys after that before it gets secrets.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub compromised: u64,
+    /// A node whose copy may have received the current keys, or a certificate from them.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub exposed_by: Option<NodeName>,
     /// The unfinished rotation, if any. It outlasts the rollouts that apply its passes.
     pub rotation: Option<Rotation>,
 }

@@ -1,14 +1,14 @@
 //! Reissues a kubelet's client certificate. A kubelet authenticates its own renewals with that
 //! certificate, so it cannot replace one that has expired or is damaged. Its agent's identity can.
 
-use muster_cluster::{JobArgument, facts::KUBELET_CERTIFICATE};
+use muster_cluster::{JobArgument, ca_rotation::SigningKey, facts::KUBELET_CERTIFICATE};
 
 use crate::{
     NodeId, PauseReason, Refusal, State,
     disruption::control_planes::why_unable,
     maintenance::commands::advance_maintenance::require,
     message::{Message, msg},
-    record::{Job, JobInput, JobKind, JobState, Node},
+    record::{CaCertificate, Cluster, Job, JobInput, JobKind, JobState, Node},
 };
 
 const KIND: JobKind = JobKind::ReissueKubeletCertificate;
@@ -20,17 +20,41 @@ impl Node {
         self.jobs.iter().rfind(|job| job.kind == KIND)
     }
 
-    /// Checks whether the kubelet needs a certificate. A control plane that has the CA's key lists
-    /// an expired one among those that it renews itself.
-    fn lacks_kubelet_certificate(&self) -> bool {
-        self.preflight.as_ref().is_some_and(|report| {
-            report.finding(KUBELET_CERTIFICATE).is_some()
-                && report.certificates.iter().all(|it| it.name != "kubelet.conf")
-        })
+    /// Checks whether the leader has last seen the node's Node as not Ready.
+    pub(crate) fn is_observed_not_ready(&self) -> bool {
+        self.api.as_ref().and_then(|observed| observed.node.as_ref()).is_some_and(|node| !node.ready)
+    }
+}
+
+impl Cluster {
+    /// Checks whether `node` reports that it trusts none of the cluster's CAs.
+    pub(crate) fn is_distrusted_by(&self, node: &Node) -> bool {
+        let pins = node.preflight.as_ref().map_or(&[][..], |report| &report.ca_pins);
+        let is_trusted = |ca: &CaCertificate| ca.pins.iter().any(|pin| pins.contains(pin));
+        let ca = self.certificates.iter().find(|ca| ca.name == SigningKey::Cluster.public_file());
+        !pins.is_empty() && ca.is_some_and(|ca| !is_trusted(ca))
+    }
+
+    /// Checks whether the kubelet of `node` trusts the cluster's CA, but has a certificate from another.
+    /// That is a fault only if the Node is not Ready, because the API server may accept further CAs.
+    pub(crate) fn has_foreign_kubelet_certificate(&self, node: &Node) -> bool {
+        node.preflight.as_ref().is_some_and(|report| report.has_foreign_kubelet_certificate)
+            && node.is_observed_not_ready()
+            && !self.is_distrusted_by(node)
     }
 }
 
 impl State {
+    /// Checks whether the kubelet needs a certificate. A control plane that has the CA's key lists
+    /// an expired one among those that it renews itself.
+    fn lacks_kubelet_certificate(&self, node: &Node) -> bool {
+        let Some(report) = &node.preflight else { return false };
+        let is_invalid = report.finding(KUBELET_CERTIFICATE).is_some()
+            && report.certificates.iter().all(|it| it.name != "kubelet.conf");
+        let cluster = || node.placement().and_then(|place| self.clusters.get(&place.cluster));
+        is_invalid || cluster().is_some_and(|cluster| cluster.has_foreign_kubelet_certificate(node))
+    }
+
     /// Returns why Muster gives this node's kubelet no new certificate now, if there is a reason.
     fn why_kubelet_is_not_repaired(&self, node: &Node) -> Option<Message> {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else {
@@ -46,7 +70,7 @@ impl State {
             // The records may lack a lock or a removal.
             Some(msg::kubelet_repair_paused())
         } else {
-            why_unable(node, KIND)
+            why_unable(node, KIND).or_else(|| self.why_secrets_are_withheld(node))
         }
     }
 
@@ -54,14 +78,14 @@ impl State {
     pub(crate) fn kubelet_repair_status(&self, node: &Node) -> Option<Message> {
         let failed = node.last_kubelet_repair().filter(|job| job.state == JobState::Failed);
         let failure = || failed.map(|job| msg::kubelet_repair_failed(&job.evidence.message));
-        self.why_kubelet_is_not_repaired(node).or_else(failure).filter(|_| node.lacks_kubelet_certificate())
+        self.why_kubelet_is_not_repaired(node).or_else(failure).filter(|_| self.lacks_kubelet_certificate(node))
     }
 
     /// Checks whether `node` needs a new kubelet certificate, and has no backoff to wait for.
     pub(crate) fn is_kubelet_repair_due(&self, node: &Node, now_ms: u64) -> bool {
         // A repair that fails after writing the certificate ends the finding, but has not restarted the kubelet.
         let has_failed = node.last_kubelet_repair().is_some_and(|job| job.state == JobState::Failed);
-        (node.lacks_kubelet_certificate() || has_failed)
+        (self.lacks_kubelet_certificate(node) || has_failed)
             && self.why_kubelet_is_not_repaired(node).is_none()
             && node.last_kubelet_repair().is_none_or(|job| !job.is_open() && now_ms >= job.retry_at_ms())
     }

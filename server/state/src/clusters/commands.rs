@@ -62,6 +62,7 @@ impl DeleteCluster {
             state.changes.push(Change::Node(node));
         }
         correct_queue(state);
+        state.request_backup();
         state.changes.push(Change::Cluster(id));
         Ok(())
     }

@@ -16,9 +16,9 @@ use crate::{
     nodes::commands::detach,
 };
 
-/// The periodic cleanup command. It removes expired records, and approves re-enrolled machines
-/// whose former nodes have been disconnected long enough. Expiry is based on the command's
-/// timestamp, so that all replicas agree.
+/// The periodic cleanup command. It removes expired records, ends joins that cannot continue,
+/// and approves re-enrolled machines whose former nodes have been disconnected long enough.
+/// Expiry is based on the command's timestamp, so that all replicas agree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sweep {}
@@ -40,6 +40,7 @@ impl Sweep {
             || state.server_tokens.values().any(|token| is_server_token_forgotten(token, now_ms))
             || state.servers.values().any(|server| is_stale_server_request(server, now_ms))
             || is_return_due(state, now_ms)
+            || state.joins_without_space().next().is_some()
             || state.expired_users(now_ms).next().is_some()
     }
 
@@ -79,6 +80,7 @@ impl Sweep {
         silent.into_iter().for_each(|id| detach(state, id, StreamEnd::Silent, now_ms));
         state.to_probe_for_room(now_ms).into_iter().for_each(|id| state.probe(id));
         cancel_expired_orders(state, now_ms);
+        state.withdraw_joins_without_space();
         sweep_servers(state, now_ms);
         state.delete_expired_users(context);
         state.prune_grants();

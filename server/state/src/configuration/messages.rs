@@ -6,6 +6,9 @@ messages! {
     generation(number) = "configuration generation {number}";
     cluster_file_settings() = "the settings of its cluster file";
     configuration_rollout_started(number) = "rolling out configuration generation {number}";
+    rollout_deferred(number) =
+        "configuration generation {number} is stored without a rollout, because the API is unavailable or the cluster is \
+         being restored";
     configuration_rollout_completed(number, seconds) = "configuration generation {number} was rolled out in {seconds} s";
     stage_check_configuration() = "determining the nodes that the change affects";
     stage_hosts() = "applying the host settings, first to one node of each pool";

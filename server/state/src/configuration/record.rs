@@ -36,6 +36,9 @@ pub struct Configuration {
     /// were planned for another starting point, so they need a new plan before they are rolled out.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub rolled_back: bool,
+    /// Whether the pending generations were stored while no rollout could start, and none has started since.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_deferred: bool,
     /// The pool in which the cluster file lists each node that is still in another pool of that role.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub moves: BTreeMap<NodeName, String>,
@@ -81,6 +84,7 @@ impl Configuration {
             config_map_drift: Vec::new(),
             lacks_endpoint: false,
             rolled_back: false,
+            is_deferred: false,
             moves: BTreeMap::new(),
         }
     }
@@ -129,7 +133,9 @@ impl Configuration {
     /// Makes the generation of a restored snapshot the published one. The desired generation stays
     /// the same, and becomes pending.
     pub(crate) fn roll_back(&mut self, generation: Generation) {
-        if generation.number == self.published.number {
+        // A restore does not revert the hosts.
+        let is_equivalent = generation.settings.equals_except_host(&self.published.settings);
+        if generation.number == self.published.number || (generation.number < self.published.number && is_equivalent) {
             return;
         }
         let mut later: Vec<Generation> =
@@ -137,6 +143,7 @@ impl Configuration {
         self.pending = Vec::from_iter(later.pop());
         self.superseded = later.into_iter().filter(|it| it.started).collect();
         (self.published, self.rolled_back) = (generation, !self.pending.is_empty());
+        self.is_deferred &= self.rolled_back;
     }
 
     /// Marks the pending configuration generation `number` as fully rolled out, and drops all older

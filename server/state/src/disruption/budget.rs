@@ -1,12 +1,13 @@
 //! Counts the unavailable nodes of each pool against its `maxUnavailable`, and finds the maintenance
 //! domain that is in use.
 
-use super::{Blocker, Disruption, Rule};
+use super::{Blocker, Disruption, Override, Rule};
 use crate::{
-    State,
+    NodeName, State,
     maintenance::record::Cycle,
     message::msg,
-    record::{Cluster, Node},
+    power::record::Place,
+    record::{Cluster, Node, Role},
     topology::Domain,
 };
 
@@ -22,9 +23,9 @@ pub enum Availability {
     Unknown,
     /// The node is not Ready, or stays cordoned until a user acts.
     Unavailable,
-    /// The node has a disruptive job without a drain, so it may still serve workloads.
+    /// The node has a disruptive job without a drain, or is back in its [`Place`], so it may serve workloads.
     Busy,
-    /// The node is in a maintenance cycle, is switched off, or is unavailable and has a disruptive job.
+    /// The node is in a maintenance cycle, has yet to return to its [`Place`], or is unavailable and has a disruptive job.
     InMaintenance,
 }
 
@@ -39,9 +40,34 @@ impl Availability {
         matches!(self, Self::Unavailable | Self::InMaintenance)
     }
 
+    /// Checks whether Pods that are evicted elsewhere may start on the node.
+    const fn is_schedulable(self) -> bool {
+        matches!(self, Self::Available | Self::Unknown | Self::Busy)
+    }
+
     /// Checks whether the node counts as in maintenance for [`Rule::Concurrency`] and [`Rule::Domain`].
     pub const fn holds_slot(self) -> bool {
         matches!(self, Self::Busy | Self::InMaintenance)
+    }
+}
+
+/// Whether a restart of a node would take anything from its cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Readiness {
+    /// The node works, or nothing shows that it does not.
+    #[default]
+    Ready,
+    /// Its Node is not Ready, or its kubelet or a component of its control plane is down.
+    NotReady,
+}
+
+impl Readiness {
+    /// Returns `given`, with [`Override::NotReady`] if `disruption` only restarts what is already down. A
+    /// drain has that override only through its request, because it may precede a wipe.
+    pub(crate) fn overrides(self, disruption: Disruption, given: &[Override]) -> Vec<Override> {
+        let restarts =
+            matches!(disruption, Disruption::ConfigureHost | Disruption::RestartKubelet | Disruption::PowerOff);
+        given.iter().copied().chain((restarts && self == Self::NotReady).then_some(Override::NotReady)).collect()
     }
 }
 
@@ -54,6 +80,10 @@ pub struct PoolUsage {
     pub in_maintenance: u32,
     /// The nodes that are down, including those in maintenance.
     pub down: u32,
+    /// The nodes on which Pods may start.
+    pub schedulable: u32,
+    /// The nodes that maintenance has taken out of service, and is to bring back.
+    pub out_of_service: u32,
 }
 
 impl PoolUsage {
@@ -61,6 +91,25 @@ impl PoolUsage {
     pub fn add(&mut self, node: Availability) {
         self.in_maintenance += u32::from(node.holds_slot());
         self.down += u32::from(node.is_down());
+        self.schedulable += u32::from(node.is_schedulable());
+        self.out_of_service += u32::from(node == Availability::InMaintenance);
+    }
+
+    /// Records that a node which was already counted as `node` is drained.
+    pub(crate) fn drain(&mut self, node: Availability) {
+        self.occupy(node);
+        self.schedulable = self.schedulable.saturating_sub(u32::from(node.is_schedulable()));
+        self.out_of_service += u32::from(node != Availability::InMaintenance);
+    }
+
+    /// Checks whether a node that counts as `node` is the pool's last schedulable one.
+    pub(crate) const fn is_last(self, node: Availability) -> bool {
+        node.is_schedulable() && self.schedulable == 1
+    }
+
+    /// Checks whether the pool has no schedulable node until some maintenance ends.
+    pub(crate) const fn is_emptied(self) -> bool {
+        self.schedulable == 0 && self.out_of_service > 0
     }
 
     /// Records that a node which was already counted as `node` enters maintenance.
@@ -85,7 +134,9 @@ impl Cluster {
     pub(crate) fn pool_index(&self, node: &Node) -> usize {
         let position = |name: &String| self.spec.pools.iter().position(|pool| pool.name == *name);
         let former = node.maintenance.cycle.as_ref().filter(|it| it.is_active()).and_then(|it| it.former_pool.as_ref());
-        former.and_then(position).or_else(|| position(&node.placement()?.pool)).unwrap_or_default()
+        // A successor that joins another pool still holds its place in the pool that has lost a node.
+        let of_place = || position(&self.place(&node.placement()?.name)?.pool);
+        former.and_then(position).or_else(of_place).or_else(|| position(&node.placement()?.pool)).unwrap_or_default()
     }
 
     /// Returns how `node` counts against its pool's budget.
@@ -97,13 +148,23 @@ impl Cluster {
         // The Node may have become Ready since the last sync listed it.
         let is_listed = node.placement().is_some_and(|place| record.unavailable.contains(&place.name));
         let ready_ms = node.api.as_ref().filter(|it| it.node.as_ref().is_some_and(|it| it.ready)).map(|it| it.at_ms);
-        let without_job = if own.cycle.as_ref().is_some_and(Cycle::is_active) || node.is_switched_off() {
+        let has_place = node.placement().is_some_and(|it| self.place(&it.name).is_some());
+        let is_in_cycle = own.cycle.as_ref().is_some_and(Cycle::is_active);
+        let without_job = if is_in_cycle {
             Availability::InMaintenance
+        } else if has_place && !is_skipped {
+            // A node that is back serves Pods again, so its next drain needs room in the budget.
+            let is_back = node.counts_as_ready() && !node.is_switched_off();
+            if is_back { Availability::Busy } else { Availability::InMaintenance }
         } else if is_skipped {
             Availability::Skipped
         } else if own.cycle.is_some() || (is_listed && ready_ms.is_none_or(|at_ms| at_ms < record.sync_started_ms)) {
             Availability::Unavailable
-        } else if is_listed || (node.has_joined() && !node.counts_as_ready()) || node.is_returning() {
+        } else if is_listed
+            || (node.has_joined() && !node.counts_as_ready())
+            || node.is_returning()
+            || node.is_switched_off()
+        {
             if ready_ms.is_some() { Availability::Unknown } else { Availability::Unavailable }
         } else {
             Availability::Available
@@ -119,47 +180,122 @@ impl Cluster {
 }
 
 impl State {
+    /// Returns whether `node` is known not to work. A silent agent alone shows nothing.
+    pub(crate) fn readiness(&self, cluster: &Cluster, node: &Node) -> Readiness {
+        #[cfg(any(test, feature = "testing"))]
+        if crate::testing::Safeguard::NotReadyOverride.is_removed() {
+            return Readiness::Ready;
+        }
+        let observed = node.api.as_ref().filter(|_| cluster.is_connected());
+        let api_shows_it = observed.is_some_and(|it| it.node.as_ref().is_none_or(|object| !object.ready));
+        let agent_shows_it = node.attached.is_some() && (node.lacks_kubelet() || !node.stopped_pods().is_empty());
+        let etcd_shows_it = cluster.etcd.as_ref().is_some_and(|view| view.is_current())
+            && self.member_of(node).is_some_and(|own| !own.healthy);
+        if node.has_joined() && (api_shows_it || agent_shows_it || etcd_shows_it) {
+            Readiness::NotReady
+        } else {
+            Readiness::Ready
+        }
+    }
+
+    /// Returns the places whose names have no node now.
+    pub fn vacant_places<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = (&'a NodeName, &'a Place)> {
+        cluster.places().filter(|(name, _)| self.node_named(&cluster.id, name).is_none())
+    }
+
     /// Returns the usage of each of the cluster's pools, in the order of its spec.
     pub(crate) fn pool_usage(&self, cluster: &Cluster) -> Vec<PoolUsage> {
         let mut pools = vec![(PoolUsage::default(), 0); cluster.spec.pools.len()];
+        let mut count = |pool: usize, availability: Availability| {
+            if let Some((usage, size)) = pools.get_mut(pool) {
+                usage.add(availability);
+                *size += 1;
+            }
+        };
         for node in self.nodes_of(&cluster.id) {
-            let Some((usage, size)) = pools.get_mut(cluster.pool_index(node)) else { continue };
             let availability = cluster.availability(node);
-            usage.add(availability);
-            *size += u32::from(node.has_joined() || availability.is_down());
+            if node.has_joined() || availability.is_down() {
+                count(cluster.pool_index(node), availability);
+            }
+        }
+        for (_, place) in self.vacant_places(cluster) {
+            if let Some(pool) = cluster.spec.pools.iter().position(|pool| pool.name == place.pool) {
+                count(pool, Availability::InMaintenance);
+            }
         }
         let pools = pools.into_iter().zip(&cluster.spec.pools);
         pools.map(|((usage, size), pool)| PoolUsage { budget: pool.budget(size), ..usage }).collect()
+    }
+
+    /// Checks [`Rule::LastNode`].
+    pub(super) fn other_empty_pool(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
+        let own = cluster.pool_index(node);
+        let is_spare = |it: &Node| {
+            it.id != node.id
+                && it.has_joined()
+                && cluster.pool_index(it) == own
+                && cluster.availability(it).is_schedulable()
+        };
+        if !node.has_joined()
+            || !cluster.availability(node).is_schedulable()
+            || self.nodes_of(&cluster.id).any(is_spare)
+        {
+            return None;
+        }
+        let emptied = self.pool_usage(cluster).into_iter().position(PoolUsage::is_emptied)?;
+        Some(Blocker::Waiting(msg::other_pool_is_empty(&cluster.spec.pools.get(emptied)?.name)))
     }
 
     /// Checks [`Rule::Domain`].
     pub(super) fn other_busy_domain(&self, cluster: &Cluster, node: &Node) -> Option<Blocker> {
         let own = Some(cluster.domain_of(node)).filter(|domain| *domain != Domain::Cluster)?;
         let is_busy = |it: &&Node| cluster.domain_of(it) != own && cluster.availability(it).holds_slot();
-        let (other, key) = (self.nodes_of(&cluster.id).find(is_busy)?, &cluster.spec.maintenance_domain);
-        Some(Blocker::Waiting(match cluster.domain_of(other) {
-            Domain::Label(value) => msg::domain_in_maintenance(&other.label(), &key, &value),
-            Domain::Cluster | Domain::Unknown(_) => msg::unknown_domain_in_maintenance(&other.label(), &key),
+        let of_node = self.nodes_of(&cluster.id).find(is_busy).map(|it| (it.label(), cluster.domain_of(it)));
+        let of_place = || {
+            let (name, place) = self.vacant_places(cluster).find(|(_, place)| place.domain() != own)?;
+            Some((name.to_string(), place.domain()))
+        };
+        let ((name, domain), key) = (of_node.or_else(of_place)?, &cluster.spec.maintenance_domain);
+        Some(Blocker::Waiting(match domain {
+            Domain::Label(value) => msg::domain_in_maintenance(&name, &key, &value),
+            Domain::Cluster | Domain::Unknown(_) => msg::unknown_domain_in_maintenance(&name, &key),
         }))
     }
 
-    /// Checks [`Rule::Concurrency`] or [`Rule::Budget`].
-    pub(super) fn budget_violation(&self, rule: Rule, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Blocker> {
-        let why = if node.is_control_plane() {
-            let restarting = self.exclusive_job(&cluster.id).map(|job| &job.node).filter(|id| **id != node.id);
-            let is_busy =
-                |it: &&Node| it.maintenance.cycle.as_ref().is_some_and(Cycle::is_active) || restarting == Some(&it.id);
-            let other = self.control_planes(&cluster.id).find(is_busy).filter(|_| rule == Rule::Budget)?;
-            msg::control_plane_in_maintenance(&other.label())
-        } else {
-            let usage = *self.pool_usage(cluster).get(cluster.pool_index(node))?;
-            if usage.violates(rule, cluster.availability(node)) {
-                msg::budget_used_up(&node.placement()?.pool, &usage.budget)
-            } else {
-                (rule == Rule::Budget && !cluster.maintenance.has_fresh_sync(now_ms))
-                    .then(msg::unavailable_nodes_unknown)?
-            }
+    /// Returns the name of another control plane whose return the control plane `node` must await.
+    pub(crate) fn absent_control_plane<'a>(&self, cluster: &'a Cluster, node: &Node) -> Option<&'a NodeName> {
+        let is_awaited = |(name, place): &(&NodeName, &Place)| {
+            let successor = self.node_named(&cluster.id, name);
+            let is_other = successor.is_none_or(|it| it.id != node.id);
+            // The rollout that holds its join back may need this node's drain. A removal never is that work.
+            let cannot_join =
+                || !successor.is_some_and(Node::has_joined) && self.why_control_planes_wait(cluster).is_some();
+            cluster.spec.pool(&place.pool).is_some_and(|pool| pool.role == Role::ControlPlane)
+                && is_other
+                && (node.maintenance.removal.is_some() || !cannot_join())
         };
-        Some(Blocker::Waiting(why))
+        cluster.places().find(is_awaited).map(|(name, _)| name)
+    }
+
+    /// Checks [`Rule::Concurrency`] or [`Rule::Budget`].
+    pub(super) fn budget_violation(&self, rule: Rule, cluster: &Cluster, node: &Node) -> Option<Blocker> {
+        let why = if !node.is_control_plane() {
+            let usage = *self.pool_usage(cluster).get(cluster.pool_index(node))?;
+            let pool = &node.placement()?.pool;
+            usage.violates(rule, cluster.availability(node)).then(|| msg::budget_used_up(pool, &usage.budget))
+        } else if rule == Rule::Budget {
+            let restarting = self.exclusive_job(&cluster.id).map(|job| &job.node);
+            let is_busy = |it: &&Node| {
+                it.id != node.id
+                    && (it.maintenance.cycle.as_ref().is_some_and(Cycle::is_active) || restarting == Some(&it.id))
+            };
+            let busy = self.control_planes(&cluster.id).find(is_busy);
+            let absent =
+                || self.absent_control_plane(cluster, node).map(|name| msg::control_plane_has_not_returned(name));
+            busy.map(|other| msg::control_plane_in_maintenance(&other.label())).or_else(absent)
+        } else {
+            None
+        };
+        why.map(Blocker::Waiting)
     }
 }

@@ -8,7 +8,6 @@ use muster_cluster::claim;
 use super::Blocker;
 use crate::{
     ClusterId, NodeId, State,
-    maintenance::record::{Cycle, Step},
     message::{Message, msg},
     nodes::derive_phase::lost_membership,
     record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node, WatchedMember},
@@ -79,22 +78,6 @@ impl State {
             false => (!other.has_stopped() && node.why_not_back().is_none()).then(|| Blocker::Joining(other.label())),
         });
         of_nodes.or(joiner.map(Blocker::Joining)).or_else(|| self.unhealthy_etcd_member(cluster, node))
-    }
-
-    /// Checks whether `node` is the only control plane that is down, and all others that are in maintenance
-    /// are drained and wait for it.
-    pub(crate) fn blocks_drained_peer(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
-        let is_waiting = |peer: &Node| {
-            peer.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Drained || cycle.is_at_work())
-                && self.unhealthy_peer(cluster, peer, now_ms).is_some()
-        };
-        let is_active = |peer: &&Node| peer.maintenance.cycle.as_ref().is_some_and(Cycle::is_active);
-        let mut peers = self.control_planes(&cluster.id).filter(is_active).peekable();
-        node.is_control_plane()
-            && peers.peek().is_some()
-            && peers.all(is_waiting)
-            && self.exclusive_job(&cluster.id).is_none()
-            && self.unhealthy_peer(cluster, node, now_ms).is_none()
     }
 
     /// Recomputes the status of all nodes in a cluster after a job has started or ended on `node`.

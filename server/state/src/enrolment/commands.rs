@@ -250,7 +250,7 @@ impl RenewEnrolmentToken {
     }
 }
 
-/// Registers a new identity key for a node, and replies with the key's generation number.
+/// Registers a new identity key and sealing key for a node, and replies with their generation number.
 ///
 /// If a renewal with a different key is already pending, the node is locked (quarantined) as a
 /// suspected clone, and the reply is 0.
@@ -267,6 +267,8 @@ pub struct RenewIdentity {
     pub new_key: Digest,
     /// The PKCS#10 request for the new key, as DER.
     pub csr: Bytes,
+    /// The new HPKE public key.
+    pub sealing_key: Bytes,
     /// The machine's device key (a key in its TPM or firmware), if it signed the new identity key.
     /// This is also how a node first registers a device key that is stored in firmware.
     #[serde(default, skip_serializing_if = "crate::is_default")]
@@ -292,17 +294,24 @@ impl RenewIdentity {
         if state.index.by_key(&self.new_key).is_some() && !is_own_next {
             return Err(Refusal::invalid("csr", msg::renewal_needs_new_key()));
         }
-        if identity.next.as_ref().is_some_and(|next| next.key != self.new_key) {
-            lock_as_copied(state, &self.node, msg::conflicting_renewals());
+        if self.sealing_key == identity.sealing_key {
+            return Err(Refusal::invalid("sealing_key", msg::renewal_needs_new_key()));
+        }
+        if identity.next.is_some() && !identity.has_keys(&self.new_key, &self.sealing_key) {
+            if state.forced_renewals_left(node) > 0 {
+                state.lock_as_contested(&self.node);
+            } else {
+                lock_as_copied(state, &self.node, msg::conflicting_renewals());
+            }
             return Ok(0);
         }
         state.check_device_key(node, self.device_key)?;
         let first = self.device_key.filter(|proved| proved.in_firmware && state.wants_firmware_key(node));
-        let (key, csr) = (self.new_key, self.csr);
+        let (key, csr, sealing_key) = (self.new_key, self.csr, self.sealing_key);
         let generation = state.change_node(&self.node, |node| {
             node.identity
                 .next
-                .get_or_insert(NextIdentity { key, csr, certificate: None, device_key: None })
+                .get_or_insert(NextIdentity { key, csr, sealing_key, certificate: None, device_key: None })
                 .device_key = first;
             node.identity.generation + 1
         })?;
@@ -326,6 +335,7 @@ impl RevokeToken {
             // A server token grants no access by itself, so it is simply deleted.
             state.event(false, Reason::TokenRevoked, msg::server_token_revoked(&self.id), None, None);
             state.changes.push(Change::TokenGone(self.id));
+            state.request_backup();
             return Ok(());
         }
         let cluster = if let Some(token) = state.enrolment_tokens.get_mut(&self.id) {
@@ -347,6 +357,7 @@ impl RevokeToken {
             return Err(Refusal::not_found("token", self.id));
         };
         state.event(false, Reason::TokenRevoked, msg::token_revoked(&self.id), Some(cluster), None);
+        state.request_backup();
         state.changes.push(Change::Other);
         Ok(())
     }

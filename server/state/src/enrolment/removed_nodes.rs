@@ -120,7 +120,7 @@ impl State {
         let place = was.placement()?;
         let pool = self.clusters.get(&place.cluster)?.spec.pool(&place.pool)?;
         let is_free = pool.role == place.role && self.node_named(&place.cluster, &place.name).is_none();
-        let has_keys = was.owns_key(&machine.identity.key) && was.identity.sealing_key == machine.identity.sealing_key;
+        let has_keys = was.identity.has_keys(&machine.identity.key, &machine.identity.sealing_key);
         (is_free && has_keys).then_some(was)
     }
 

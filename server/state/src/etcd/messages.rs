@@ -3,6 +3,7 @@
 use crate::message::messages;
 
 messages! {
+    join_withdrawn_for_space() = "the join stopped before etcd added the member, and starts again when the quota is raised";
     etcd_join_lacks_space(why) =
         "{why}: raise quota-backend-bytes under kubeadm.cluster.etcd.local.extraArgs in the cluster file, or free space";
     not_an_abandoned_learner(member) = "member {member} is not a learner left behind by a failed join";

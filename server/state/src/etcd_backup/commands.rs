@@ -171,10 +171,11 @@ pub struct ReleaseSnapshot {
 impl ReleaseSnapshot {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let Self { cluster, number, caller, node } = self;
-        if let Some(node) = &node
-            && state.snapshot_to_restore(node)? != (&cluster, number)
-        {
-            return Err(Refusal::invalid("snapshot", msg::snapshot_download_not_allowed()));
+        if let Some(node) = &node {
+            if state.snapshot_to_restore(node)? != (&cluster, number) {
+                return Err(Refusal::invalid("snapshot", msg::snapshot_download_not_allowed()));
+            }
+            state.recipient(node, &state.node(node)?.identity.key)?;
         }
         if !state.cluster(&cluster)?.snapshots.kept.iter().any(|snapshot| snapshot.number == number) {
             return Err(Refusal::not_found("snapshot", number));

@@ -19,7 +19,7 @@ pub struct Backups {
     pub schedules: BTreeMap<u64, BackupSchedule>,
     /// When the first of the current schedules was recorded, in Unix milliseconds.
     pub enabled_ms: u64,
-    /// The number of times that a user or a rollout has requested a backup.
+    /// The number of times that a user, a rollout or a withdrawal of access has requested a backup.
     pub requested: u64,
     /// The number of requests that were followed by a finished attempt.
     pub answered: u64,

@@ -186,6 +186,7 @@ pub(crate) fn invalidated_identity(identity: &Identity) -> Identity {
         next: None,
         previous: identity.previous.iter().copied().chain([identity.key]).chain(next).collect(),
         device_key: None,
+        forced_renewal: crate::record::ForcedRenewal::default(),
     }
 }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterId, Refusal, State, TokenId,
     message::{Message, ToMessage, msg},
-    record::SealedSecret,
+    record::{RestoreKeys, SealedSecret},
 };
 
 /// The name of an encrypted secret. The name and the secret's revision are part of the encryption's
@@ -42,6 +42,8 @@ pub enum SecretName {
     OidcClient(String),
     /// The version of a signing key that does not sign, during a CA rotation.
     StandbyKey(ClusterId, muster_cluster::ca_rotation::SigningKey),
+    /// A signing key with which a restore is about to replace a stale one.
+    RestoreKey(ClusterId, muster_cluster::ca_rotation::SigningKey),
 }
 
 impl fmt::Display for SecretName {
@@ -63,6 +65,7 @@ impl ToMessage for SecretName {
             Self::SnapshotKey(cluster, id) => msg::secret_snapshot_key(&id, &cluster),
             Self::SnapshotFiles(cluster, number) => msg::secret_snapshot_files(&number, &cluster),
             Self::StandbyKey(cluster, key) => msg::secret_standby_key(key, cluster),
+            Self::RestoreKey(cluster, key) => msg::secret_restore_key(key, cluster),
             Self::OidcClient(name) => msg::secret_oidc_client(name),
             Self::Bmc(cluster, name) => msg::secret_bmc(name, cluster),
             Self::FileHashKey(cluster) => msg::secret_file_hash_key(&cluster),
@@ -101,7 +104,10 @@ impl State {
             });
             let standby = cluster.pki.rotation.iter().flat_map(|rotation| &rotation.keys);
             let standby = standby.map(move |(key, slots)| (SecretName::StandbyKey(id(), *key), &slots.standby.private));
-            keys.chain(standby).chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots).chain(bmcs)
+            let pending = cluster.pending_restore_keys().into_iter().flat_map(|keys| &keys.pairs);
+            let pending = pending.map(move |(key, pair)| (SecretName::RestoreKey(id(), *key), &pair.private));
+            let keys = keys.chain(standby).chain(pending);
+            keys.chain(own).chain(credentials).chain(addons).chain(files).chain(snapshots).chain(bmcs)
         });
         let tokens = self.bootstrap_tokens.values();
         let tokens =
@@ -138,6 +144,10 @@ impl State {
             SecretName::StandbyKey(cluster, key) => {
                 Some(&mut self.clusters.get_mut(cluster)?.pki.rotation.as_mut()?.keys.get_mut(key)?.standby.private)
             }
+            SecretName::RestoreKey(cluster, key) => match &mut self.clusters.get_mut(cluster)?.restore.as_mut()?.keys {
+                RestoreKeys::Pending(keys) => Some(&mut keys.pairs.get_mut(key)?.private),
+                RestoreKeys::Kept | RestoreKeys::Replaced => None,
+            },
             SecretName::OidcClient(name) => self.issuers.get_mut(name)?.client_secret.as_mut(),
             SecretName::Bmc(cluster, name) => {
                 Some(&mut self.clusters.get_mut(cluster)?.machines.get_mut(name)?.bmc.as_mut()?.credentials)

@@ -337,13 +337,10 @@ pub struct IssueKubeletCertificate {
 
 impl IssueKubeletCertificate {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<NodeName, Refusal> {
+        state.recipient(&self.node, &self.identity_key)?;
         let node = state.node(&self.node)?;
-        node.check_unlocked()?;
         let unapproved = || Refusal::WrongPhase { phase: node.phase, problem: msg::node_not_approved() };
         let name = node.placement().ok_or_else(unapproved)?.name.clone();
-        if !node.owns_key(&self.identity_key) {
-            return Err(Refusal::FactsChanged { what: msg::identity_key() });
-        }
         if state.authorise_kubelet_repair(&self.node)? {
             return Ok(name);
         }
@@ -540,11 +537,7 @@ impl Release {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let node = state.node(&self.node)?;
         let wrong = |problem: Message| Err(Refusal::WrongPhase { phase: node.phase, problem });
-        node.check_unlocked()?;
-        node.check_approved()?;
-        if node.identity.key != self.key {
-            return Err(Refusal::FactsChanged { what: msg::identity_key() });
-        }
+        state.recipient(&self.node, &self.key)?;
         let is_offered = |job: &Job| {
             // A failed step stays in the node's instruction until it is retried.
             if job.kind.is_step() { node.attempt == self.attempt && job.state != JobState::Done } else { job.is_open() }

@@ -43,7 +43,7 @@ impl State {
                 MaintenanceMove::StartJob { node: id(at), kind, argument }
             }
             Move::RebootUndrained(at) => {
-                let is_forced = nodes[at].maintenance.request.as_ref().is_some_and(|it| it.drain.force == Some(true));
+                let is_forced = nodes[at].maintenance.request.as_ref().is_some_and(|it| it.allows_quorum_loss);
                 let mode = if is_forced { UndrainedReboot::Force } else { UndrainedReboot::KeepQuorum };
                 let argument = JobArgument::Reboot { boot_id: nodes[at].boot_id.clone(), undrained: Some(mode) };
                 MaintenanceMove::StartJob { node: id(at), kind: JobKind::Reboot, argument }
@@ -92,7 +92,7 @@ impl State {
             cleared_keys: clearance.map(|it| it.keys.clone()).unwrap_or_default(),
             version: upgrade.version().to_owned(),
             generation: generation.unwrap_or_default(),
-            force: is_repair && upgrade.options.drain.force == Some(true),
+            force: is_repair && upgrade.options.allows_quorum_loss,
             overwrite_drift: upgrade.options.overwrite_drift,
             etcd_tag: etcd_step.map(EtcdStep::image_tag).unwrap_or_default(),
             first: is_first,

@@ -17,7 +17,7 @@ use muster_cluster::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, PauseReason, Reason, Refusal, State,
+    ClusterId, PauseReason, Reason, Refusal, State,
     message::{Message, ToMessage, msg},
     state::Context,
 };
@@ -56,11 +56,14 @@ impl ToMessage for MaintenanceAction {
 }
 
 impl ControlMaintenance {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let id = self.cluster;
         let cluster = state.cluster(&id)?;
         if self.action == MaintenanceAction::CancelRollout && cluster.is_restoring() {
             return state.cancel_restore(&id);
+        } else if self.action == MaintenanceAction::CancelRollout && cluster.maintenance.running().is_some() {
+            state.cancel_rollout(&id);
+            return Ok(());
         }
         if self.action == MaintenanceAction::Resume && cluster.has_changed_data() {
             return Err(Refusal::Etcd(msg::restore_or_accept_data(&cluster.spec.name)));
@@ -82,27 +85,9 @@ impl ControlMaintenance {
                 record.safety_pauses.retain(|reason| *reason == PauseReason::Restoring);
                 (Reason::MaintenanceResumed, msg::maintenance_resumed())
             }
-            MaintenanceAction::CancelRollout => {
-                let Some(upgrade) = record.running_mut() else {
-                    return Err(Refusal::invalid("cluster", msg::no_upgrade_to_cancel()));
-                };
-                (upgrade.ended_ms, upgrade.cancelled) = (context.now_ms, true);
-                let text = msg::rollout_cancelled(&upgrade.target());
-                (Reason::RolloutEnded, text)
-            }
+            MaintenanceAction::CancelRollout => return Err(Refusal::invalid("cluster", msg::no_upgrade_to_cancel())),
         };
-        if self.action == MaintenanceAction::CancelRollout {
-            for node in state.nodes_of(&id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
-                state
-                    .nodes
-                    .get_mut(&node)
-                    .into_iter()
-                    .for_each(|it| it.leave_upgrade(msg::cancelled(), context.now_ms));
-            }
-            state.request_backup();
-        } else {
-            record.paused = self.action == MaintenanceAction::Pause;
-        }
+        record.paused = self.action == MaintenanceAction::Pause;
         state.event(self.action != MaintenanceAction::Resume, reason, text, Some(id.clone()), None);
         state.record_maintenance_progress(&id);
         state.touch_cluster(&id);

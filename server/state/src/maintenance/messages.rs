@@ -54,15 +54,16 @@ messages! {
     drain_failed(why) = "the drain will be retried: {why}";
     inspection_failed(why) = "checking the cluster failed: {why}";
     key_check_failed(why) = "the check of the encryption keys will be retried: {why}";
+    key_check_expired(job) = "{job} did not remove the encryption keys, because their check had expired";
     key_change_refused(why) = "its encryption keys were not changed: {why}";
     drained_again_after_restore() = "cordoning and draining the node again, because its cluster was restored";
     restored_cordon_removed() = "removing the cordon that the restored snapshot contains";
     cordoned_since_backup() = "the node was cordoned after the backup, and stays cordoned";
     uncordoned_since_backup() = "the node was uncordoned after the backup";
     reboot_needs_quorum() =
-        "the API is down, and etcd is not known to have quorum without this node's running member: to reboot it \
-         regardless, add --force";
-    rebooting_without_drain() = "rebooting the node without a drain, because the API is down";
+        "the node cannot be drained now, and etcd is not known to have quorum without this node's running member: to reboot it \
+         regardless, add --allow-quorum-loss";
+    rebooting_without_drain() = "rebooting the node without a drain, because the API is down or serves other data";
     maintenance_paused() = "maintenance is paused: no further machine is upgraded, rebooted or drained";
     maintenance_resumed() = "maintenance was resumed";
     no_upgrade_to_cancel() = "has no running rollout";

@@ -20,8 +20,9 @@ use crate::{
     ca_rotation::record::RotationPass,
     command::Publication,
     configuration::Expected,
-    disruption::{Override, Rule, control_planes::why_down},
+    disruption::{Override, Readiness, Rule, control_planes::why_down},
     record::{Cluster, JobKind, Node, Pool, Role},
+    topology::Domain,
 };
 
 /// How long the list of unavailable Nodes, which the leader collects while draining, is considered
@@ -168,7 +169,7 @@ impl Cluster {
             Purpose::Reboot => Some(JobKind::Reboot),
             Purpose::Remove if node.is_control_plane() => Some(JobKind::LeaveControlPlane),
             Purpose::Remove => Some(JobKind::Decommission),
-            Purpose::Drain => None,
+            Purpose::Drain | Purpose::Return => None,
         }
     }
 
@@ -190,8 +191,8 @@ impl State {
         if let Some(request) = &node.maintenance.request {
             let overrides: &[Override] = if request.now {
                 &[Override::Now]
-            } else if request.purpose == Purpose::Remove && self.blocks_drained_peer(cluster, node, now_ms) {
-                &[Override::Requested, Override::Blocking]
+            } else if self.takes_no_capacity(cluster, node, request.purpose) {
+                &[Override::Requested, Override::NotReady]
             } else {
                 &[Override::Requested]
             };
@@ -202,6 +203,14 @@ impl State {
             (is_idle && node.wants_reboot(cluster.pool_of(node), now_ms))
                 .then_some(Request { purpose: Purpose::Reboot, overrides: &[] })
         })
+    }
+
+    /// Checks whether a drain with this purpose leaves the cluster all the capacity that it has now.
+    fn takes_no_capacity(&self, cluster: &Cluster, node: &Node, purpose: Purpose) -> bool {
+        // The others cannot restart until a failed member is gone. Its removal has etcd's own limit.
+        let frees_peers = || node.is_control_plane() && self.absent_control_plane(cluster, node).is_none();
+        (purpose == Purpose::Reboot || (purpose == Purpose::Remove && frees_peers()))
+            && self.readiness(cluster, node) == Readiness::NotReady
     }
 
     /// Checks that no control plane's components still need the rollout's current run.
@@ -241,7 +250,15 @@ impl State {
         let was_in_vain = || {
             cycle.purpose == Purpose::Reboot && cycle.step_ms + TRUSTED_MS <= now_ms && self.is_api_down(cluster, node)
         };
-        node.why_unable().is_none() && ((is_ready && (!node.is_control_plane() || is_well())) || was_in_vain())
+        // No Node is read while etcd holds other data.
+        let is_up_again = || {
+            cycle.purpose == Purpose::Reboot
+                && cluster.has_changed_data()
+                && node.is_control_plane()
+                && why_down(node).is_none()
+        };
+        node.why_unable().is_none()
+            && ((is_ready && (!node.is_control_plane() || is_well())) || was_in_vain() || is_up_again())
     }
 
     /// Describes the node's maintenance cycle, if it has one.
@@ -285,6 +302,14 @@ impl State {
         for at in 1..nodes.len() {
             let is_next = cluster.domain_of(nodes[at]) != cluster.domain_of(nodes[at - 1]);
             machines[at].domain = machines[at - 1].domain + usize::from(is_next);
+        }
+        let vacant: Vec<Domain<'_>> = self.vacant_places(cluster).map(|(_, place)| place.domain()).collect();
+        for (node, machine) in nodes.iter().zip(&mut machines) {
+            let own = cluster.domain_of(node);
+            let awaits_domain = own != Domain::Cluster && vacant.iter().any(|domain| *domain != own);
+            let awaits_peer = node.is_control_plane() && self.absent_control_plane(cluster, node).is_some();
+            machine.violations.extend(awaits_domain.then_some(Rule::Domain));
+            machine.violations.extend(awaits_peer.then_some(Rule::Budget));
         }
         if record.running().is_some_and(|it| it.generation().is_none()) {
             allow_late_downloads(nodes, &mut machines);
@@ -373,6 +398,7 @@ impl State {
                 Some(_) => Agent::Unable,
             },
             availability: cluster.availability(node),
+            readiness: self.readiness(cluster, node),
             violations: self.violations(&[Rule::Exclusion, Rule::Quorum], cluster, Some(node), now_ms),
             // A failed job may be the cause of a condition that names no node, and its retry the repair.
             health: if node.is_control_plane() && is_held_back(false) && !node.has_failed_restart() {

@@ -99,10 +99,16 @@ impl Work for Reboot {
     fn target_outcome(&self, _: &State, cluster: &Cluster, node: &Node, target: &Target) -> Option<Outcome> {
         let (own, is_reboot) = (&node.maintenance, |cycle: &Cycle| cycle.purpose == Purpose::Reboot);
         let inherited = node.placement().and_then(|place| cluster.maintenance.left_cycles.get(&place.name));
-        if is_queued(node, Purpose::Reboot) || own.cycle.iter().chain(inherited).any(is_reboot) {
+        let has_rebooted = |cycle: &Cycle| cycle.boot_id.is_some() && cycle.began_ms >= target.since_ms;
+        let is_back = |cycle: &Cycle| is_reboot(cycle) && has_rebooted(cycle) && cycle.verifies && cycle.is_ending();
+        if is_queued(node, Purpose::Reboot) {
+            return None;
+        } else if cluster.has_changed_data() && node.is_control_plane() && own.cycle.as_ref().is_some_and(is_back) {
+            // The rest of the cycle waits until the user has accepted the data.
+            return Some(Outcome::Succeeded(msg::target_rebooted()));
+        } else if own.cycle.iter().chain(inherited).any(is_reboot) {
             return None;
         }
-        let has_rebooted = |cycle: &Cycle| cycle.boot_id.is_some() && cycle.began_ms >= target.since_ms;
         Some(match (&own.cycle, &own.last) {
             // `verifies` is set only once the machine has returned.
             (Some(held), _) if has_rebooted(held) && held.verifies && held.step == Step::Held => {
@@ -170,6 +176,12 @@ pub(crate) fn cancel(
 pub(crate) fn retry_failed(state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
     let failed = state.affected_nodes(operation).into_iter().filter(|node| node.maintenance.failure.is_some());
     let nodes = failed.map(|node| node.id.clone()).collect();
-    let retry = MaintainNodes { nodes, action: NodeAction::Retry, drain: DrainOptions::default(), now: false };
+    let retry = MaintainNodes {
+        nodes,
+        action: NodeAction::Retry,
+        drain: DrainOptions::default(),
+        now: false,
+        allows_quorum_loss: false,
+    };
     if retry.nodes.is_empty() { Err(nothing_to_retry()) } else { retry.apply(state, context) }
 }

@@ -78,7 +78,7 @@ pub fn plan(view: &View) -> Plan {
     planner.start_tasks();
     if view.violations.contains(&Rule::DataChanged) {
         // Not even a cordon changes, because the Nodes may not be those of the records.
-        planner.wait(Wait::Paused);
+        planner.recover_data();
         return planner.plan;
     }
     // Watch the Leases even before anything waits for them, so that the wait overlaps with others.
@@ -143,6 +143,10 @@ impl<'a> Planner<'a> {
         let (view, machine) = (self.view, &self.view.machines[at]);
         let is_violated = |rule: Rule| match (rule, machine.is_control_plane()) {
             (Rule::Domain, _) => self.busy_domains.iter().any(|domain| *domain != machine.domain),
+            (Rule::LastNode, _) => {
+                self.pools[machine.pool].usage.is_last(machine.availability)
+                    && self.pools.iter().any(|pool| pool.usage.is_emptied())
+            }
             (Rule::Budget, true) => self.has_control_plane_cycle,
             (Rule::Exclusion, true) => self.restart == Restart::Planned,
             (Rule::Drains, true) => {
@@ -152,7 +156,7 @@ impl<'a> Planner<'a> {
             (_, true) => false,
             (_, false) => self.pools[machine.pool].usage.violates(rule, machine.availability),
         };
-        rules(disruption, overrides)
+        rules(disruption, &machine.readiness.overrides(disruption, overrides))
             .find(|rule| view.violations.contains(rule) || machine.violations.contains(rule) || is_violated(*rule))
     }
 
@@ -164,6 +168,7 @@ impl<'a> Planner<'a> {
             Rule::Window => Wait::Window,
             Rule::Concurrency | Rule::Budget if !machine.is_control_plane() => Wait::Budget(machine.pool),
             Rule::Concurrency | Rule::Budget | Rule::Exclusion | Rule::Quorum => Wait::ControlPlanes(at),
+            Rule::LastNode => Wait::LastNode(at),
             Rule::Domain => Wait::Domain(at),
             Rule::EtcdMember => Wait::Removal(at),
             Rule::Drains => Wait::Drains(at),
@@ -295,6 +300,18 @@ impl<'a> Planner<'a> {
         self.machines().any(|(_, it)| it.recovery.is_some())
     }
 
+    /// Plans the only work that can bring back etcd's data: the repair or reboot of a control plane.
+    fn recover_data(&mut self) {
+        self.recover();
+        for (at, machine) in self.machines().filter(|(_, it)| it.is_control_plane()) {
+            if machine.cycle.is_some_and(|it| it.step == Step::Returning && it.progress == Progress::Ready) {
+                self.push(at, Move::Return(at));
+            }
+        }
+        self.wait(Wait::Paused);
+        self.plan.waits.dedup();
+    }
+
     /// Continues the maintenance that has already started on one machine.
     fn continue_machine(&mut self, at: usize) {
         let machine = &self.view.machines[at];
@@ -372,13 +389,14 @@ impl<'a> Planner<'a> {
         } else if is_update && is_worker && matches!(self.canaries[machine.pool], Canary::Draining | Canary::Updating) {
             return self.wait(Wait::Canary(machine.pool));
         }
+        let awaits_peers = machine.violations.iter().any(|rule| matches!(rule, Rule::Exclusion | Rule::Quorum));
         let needs_sync = is_worker && !self.view.has_fresh_sync && !is_urgent;
         self.plan.sync |= needs_sync;
         if let Some(rule) = self.violation(at, Disruption::Evict, overrides) {
             return self.wait_for(rule, at);
         } else if needs_sync {
             return self.wait(Wait::Sync);
-        } else if has_job && !is_urgent && !machine.violations.is_empty() {
+        } else if has_job && !is_urgent && awaits_peers {
             // The machine would stay drained until its job is allowed.
             return self.wait(Wait::ControlPlanes(at));
         } else if is_update && !is_worker && machine.exemption != Exemption::All && self.workers_go_first() {
@@ -387,7 +405,7 @@ impl<'a> Planner<'a> {
             return;
         }
         self.has_control_plane_cycle |= !is_worker;
-        self.pools[machine.pool].usage.occupy(machine.availability);
+        self.pools[machine.pool].usage.drain(machine.availability);
         self.busy_domains.insert(machine.domain);
         if is_update {
             self.canaries[machine.pool] = self.canaries[machine.pool].max(Canary::Draining);

@@ -69,9 +69,6 @@ pub struct ClusterMaintenance {
     /// When Muster last started a patch for the pools' `osUpdates`.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub patched_ms: u64,
-    /// When Muster last started any patch, which includes the runtime of a replaced bundle.
-    #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub runtime_patched_ms: u64,
 }
 
 /// A pending comparison of the Nodes' cordons with the records.
@@ -169,12 +166,17 @@ pub struct RolloutOptions {
     pub overwrite_drift: bool,
     /// Whether the rollout may upgrade to a minor version that Muster does not know.
     pub allow_unknown_version: bool,
+    /// Whether the repairs that are due may restart an etcd member that the quorum needs. It lasts until the
+    /// rollout's next stage.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub allows_quorum_loss: bool,
     /// The drain options, which override those of the pools.
     pub drain: DrainOptions,
 }
 
 impl RolloutOptions {
-    /// Returns these options, using the value from `earlier` for each option that is not set.
+    /// Returns these options, using the value from `earlier` for each option that is not set. A loss of
+    /// quorum must be allowed anew by each command.
     #[must_use]
     pub fn or(&self, earlier: &Self) -> Self {
         Self {
@@ -182,6 +184,7 @@ impl RolloutOptions {
             no_snapshot: self.no_snapshot || earlier.no_snapshot,
             overwrite_drift: self.overwrite_drift || earlier.overwrite_drift,
             allow_unknown_version: self.allow_unknown_version || earlier.allow_unknown_version,
+            allows_quorum_loss: self.allows_quorum_loss,
             drain: self.drain.or(&earlier.drain),
         }
     }
@@ -386,6 +389,9 @@ pub struct MaintenanceRequest {
     /// long as it stays down, the node needs no drain.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub skips_drain: bool,
+    /// Whether the reboot without a drain may stop an etcd member that the quorum needs.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub allows_quorum_loss: bool,
 }
 
 /// The reason why a machine is drained.
@@ -402,6 +408,8 @@ pub enum Purpose {
     Remove,
     /// The installation of OS updates, and a reboot if they need one.
     Patch,
+    /// The health gates of a node that is Ready again after a power cut, a reinstall or a replacement.
+    Return,
 }
 
 /// One maintenance operation on a machine: cordon and drain it, run its job, uncordon it, and wait

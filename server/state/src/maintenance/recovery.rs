@@ -14,6 +14,9 @@ use crate::{
     record::{Cluster, JobKind, Node},
 };
 
+/// The overrides of the disruption policy for a repair.
+pub(super) const REPAIR_OVERRIDES: &[Override] = &[Override::Repair, Override::Recovery];
+
 impl Node {
     /// Returns the static Pods that a joined control plane reports as stopped.
     pub(crate) fn stopped_pods(&self) -> &[String] {
@@ -50,10 +53,17 @@ impl State {
             && connected.all(|it| it.reports_down("kube-apiserver"))
     }
 
+    /// Checks whether `node` is a control plane that can be rebooted only without a drain: the API is down,
+    /// or serves other data than before.
+    pub(super) fn cannot_be_drained(&self, cluster: &Cluster, node: &Node) -> bool {
+        let is_able = node.is_control_plane() && node.has_joined() && node.attached.is_some();
+        (cluster.has_changed_data() && is_able) || self.is_api_down(cluster, node)
+    }
+
     /// Returns why the control plane `node` must not stop its etcd member for the reboot `request`.
     pub fn why_etcd_must_run(&self, cluster: &Cluster, node: &Node, request: &MaintenanceRequest) -> Option<Message> {
         let is_stopped = node.stopped_pods().iter().any(|pod| pod == "etcd");
-        if is_stopped || cluster.spec.has_external_etcd() || request.drain.force == Some(true) {
+        if is_stopped || cluster.spec.has_external_etcd() || request.allows_quorum_loss {
             return None;
         }
         let members = cluster.etcd.as_ref().filter(|view| view.is_current()).map_or(&[][..], |view| &view.members);
@@ -63,7 +73,7 @@ impl State {
         (!is_safe).then(msg::reboot_needs_quorum)
     }
 
-    /// Returns the request to reboot `node` without a drain, for as long as the API is down.
+    /// Returns the request to reboot `node` without a drain, for as long as no drain is possible.
     pub(super) fn undrained_reboot_request<'a>(
         &self,
         cluster: &Cluster,
@@ -71,7 +81,8 @@ impl State {
     ) -> Option<&'a MaintenanceRequest> {
         let own = &node.maintenance;
         let request = own.request.as_ref().filter(|it| it.skips_drain)?;
-        (own.cycle.as_ref().is_none_or(Cycle::yields_to_reboot) && self.is_api_down(cluster, node)).then_some(request)
+        (own.cycle.as_ref().is_none_or(Cycle::yields_to_reboot) && self.cannot_be_drained(cluster, node))
+            .then_some(request)
     }
 
     /// Returns the repair or reboot that `node` needs.
@@ -83,7 +94,7 @@ impl State {
             // For a few seconds after a restart, reports still show its downtime.
             let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS
                 || self.control_planes(&cluster.id).any(|it| it.has_done(rollout, JobKind::RepairControlPlane));
-            (JobKind::RepairControlPlane, &[Override::Repair][..], !is_settled)
+            (JobKind::RepairControlPlane, REPAIR_OVERRIDES, !is_settled)
         };
         Some(Recovery { job, overrides, must_wait: must_wait || why_unable(node, job).is_some() })
     }
@@ -103,7 +114,7 @@ impl Cluster {
 impl MaintenanceRequest {
     /// Returns the overrides of the disruption policy for a reboot without a drain.
     pub(super) const fn repair_overrides(&self) -> &'static [Override] {
-        if self.now { &[Override::Repair, Override::Now] } else { &[Override::Repair] }
+        if self.now { &[Override::Repair, Override::Recovery, Override::Now] } else { REPAIR_OVERRIDES }
     }
 }
 

@@ -37,7 +37,11 @@ impl State {
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get_mut(&place.cluster)) else { return };
         cluster.maintenance.moved_ms = now_ms;
         self.changes.push(Change::Cluster(cluster.id.clone()));
-        if job.state == JobState::Failed && job.has_attempts_left() {
+        // Such a run was not allowed to remove the keys. The next job follows a new scan.
+        let lacked_proof = cluster.have_cleared_keys_expired(job, now_ms.saturating_sub(job.elapsed_ms));
+        if job.state == JobState::Failed && lacked_proof {
+            return self.node_event(true, Reason::JobFailed, msg::key_check_expired(&job.id), &job.node);
+        } else if job.state == JobState::Failed && job.has_attempts_left() {
             let why = msg::maintenance_job_failed(&job.kind, &job.evidence.message);
             return self.node_event(true, Reason::JobFailed, why, &job.node);
         } else if job.state == JobState::Failed {
@@ -254,7 +258,11 @@ impl State {
         let Some(cycle) = node.maintenance.cycle.take() else { return };
         let is_cordoned = cycle.still_cordoned;
         let cordon = if is_cordoned { msg::cordoned_by_other() } else { msg::node_uncordoned() };
-        let text = msg::maintenance_finished(&cycle.purpose, &((self.now_ms - cycle.began_ms) / 1000), &cordon);
+        let text = if cycle.purpose == Purpose::Return {
+            msg::return_verified()
+        } else {
+            msg::maintenance_finished(&cycle.purpose, &((self.now_ms - cycle.began_ms) / 1000), &cordon)
+        };
         node.maintenance.last = Some(Cycle { daemons: None, waits_for: Message::default(), ..cycle });
         let cluster = node.placement().map(|place| place.cluster.clone());
         cluster.iter().for_each(|cluster| self.record_maintenance_progress(cluster));

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     State,
+    disruption::Override,
     record::{Cluster, Node},
 };
 
@@ -24,7 +25,7 @@ impl State {
     /// Returns the most urgent job that `node` needs outside the rollout, and that has no backoff to wait for.
     pub(super) fn task(&self, node: &Node, now_ms: u64) -> Option<Task> {
         let due = |pass, overrides, deadline_ms| Task { pass, overrides, deadline_ms };
-        let catch_up = |kind| due(Pass::new(Nodes::All, kind), node.catch_up_overrides().to_vec(), 0);
+        let catch_up = |kind| due(Pass::new(Nodes::All, kind), vec![Override::Repair], 0);
         let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
         (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
             .or_else(|| self.missed_keys_job(node, now_ms).map(catch_up))

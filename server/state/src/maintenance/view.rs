@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     command::RemovalStep,
-    disruption::{Availability, Override, PoolUsage, Rule},
+    disruption::{Availability, Override, PoolUsage, Readiness, Rule},
     record::{JobKind, Role},
 };
 
@@ -103,7 +103,9 @@ pub struct Machine {
     pub agent: Agent,
     /// How the machine counts against its pool's budget.
     pub availability: Availability,
-    /// The rules about the other control planes that do not hold for this one.
+    /// Whether the machine is known not to work.
+    pub readiness: Readiness,
+    /// The rules about the other control planes, and about absent nodes, that do not hold for this machine.
     pub violations: Vec<Rule>,
     /// What the cluster's conditions allow on this machine.
     pub health: Health,
@@ -347,6 +349,8 @@ pub enum Wait {
     Budget(usize),
     /// The rest of the pool is waiting until its first machine has been upgraded successfully.
     Canary(usize),
+    /// The machine is its pool's last schedulable one, and maintenance has left another pool without one.
+    LastNode(usize),
     /// The machine waits for the maintenance of another maintenance domain.
     Domain(usize),
     /// The etcd members are being queried, and all must respond.

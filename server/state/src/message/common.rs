@@ -21,7 +21,6 @@ messages! {
     concat(first, second) = "{first}{second}";
     then(first, next) = "{first}, then {next}";
     quote(own, text) = "{}", claim::quote(&own.to_string(), &text.to_string());
-    user_reason(text) = "{text}";
     invalid_value() = "is not valid";
     invalid_subdomain(name) = "{}", names::check_subdomain(&name.to_string()).err().unwrap_or_default();
 }

@@ -70,6 +70,10 @@ pub(crate) fn lock(state: &mut State, id: &NodeId, reason: Message) {
     }
     node.withdraw_jobs(|_| true, msg::job_node_locked(), state.now_ms);
     let cluster = control_plane_cluster(node);
+    // Anyone can enrol a pending machine, and each backup displaces an older one.
+    if node.placement().is_some() {
+        state.request_backup();
+    }
     state.node_event(true, Reason::NodeLocked, reason, id);
     state.refresh_node(id);
     cluster.iter().for_each(|cluster| state.refresh_cluster(cluster));
@@ -217,13 +221,24 @@ impl RemoveNode {
             (node.has_verified_key() && node.has_joined() && lost_membership(node).is_none()).then(|| node.clone());
         let reason = Message::user_reason_or(&self.reason, msg::removed_by_user());
         state.require_stop_for_restore(&self.node);
+        state.give_up_place(&self.node);
         remove(state, &self.node, reason);
         member.into_iter().for_each(|node| state.keep_for_undo(node));
         Ok(())
     }
 }
 
+/// Drops the record of a machine that is no longer admitted. An older backup would admit it again.
 pub(crate) fn remove(state: &mut State, id: &NodeId, reason: Message) {
+    if state.nodes.get(id).is_some_and(|node| node.placement().is_some()) {
+        state.request_backup();
+    }
+    state.suspend_own_binding(id);
+    drop_record(state, id, reason);
+}
+
+/// Like [`remove`], but requests no backup. Use it for a record that a newer one of the same machine replaces.
+pub(crate) fn drop_record(state: &mut State, id: &NodeId, reason: Message) {
     let label = state.nodes.get(id).map(crate::record::Node::label).unwrap_or_default();
     state.node_event(true, Reason::NodeRemoved, msg::detail(&label, &reason), id);
     let Some(node) = state.take_node(id) else { return };
@@ -317,6 +332,9 @@ impl RetryNode {
 
 /// Unlocks a locked (quarantined) node. If the machine is not trusted, remove the node instead.
 ///
+/// This is also a user's consent to release secrets that are withheld from a node that is not locked.
+/// After a duplicate agent, the node must first replace its keys.
+///
 /// A pending key renewal that has no certificate yet is discarded, so that the node can request a
 /// renewal again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -328,12 +346,20 @@ pub struct UnlockNode {
 
 impl UnlockNode {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
-        if state.node(&self.node)?.locked.is_none() {
+        let node = state.node(&self.node)?;
+        if node.is_contested() {
+            return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::advice_for_contested(&node.id) });
+        } else if node.locked.is_none() && state.why_release_needs_consent(node).is_none() {
             return Ok(());
         }
         let cluster = state.change_node(&self.node, |node| {
-            node.locked = None;
-            node.identity.next.take_if(|next| next.certificate.is_none());
+            if node.locked.take().is_some() {
+                node.identity.next.take_if(|next| next.certificate.is_none());
+            }
+            if std::mem::take(&mut node.instances.returns) > 0 {
+                node.identity.forced_renewal.restart();
+            }
+            node.pki_reached = node.pki_reached.min(node.preflight.as_ref().map_or(0, |it| it.control_plane_pki));
             control_plane_cluster(node)
         })?;
         state.node_event(false, Reason::NodeUnlocked, msg::unlocked_by_user(), &self.node);

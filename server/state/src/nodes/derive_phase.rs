@@ -21,7 +21,7 @@ const LOST_MEMBERSHIP_FINDINGS: [&str; 2] = [WAS_RESET, KUBELET_CERTIFICATE];
 /// locked or denied is omitted, because a separate event reports it.
 pub(crate) fn event_text(node: &Node) -> Message {
     let message = if node.phase == Phase::Locked {
-        &msg::advice_for_locked(&node.id)
+        &advice_for_locked(node)
     } else if node.phase == Phase::Denied {
         &msg::advice_for_denied(&node.id)
     } else {
@@ -30,11 +30,15 @@ pub(crate) fn event_text(node: &Node) -> Message {
     msg::detail(&node.phase, &message)
 }
 
+fn advice_for_locked(node: &Node) -> Message {
+    if node.is_contested() { msg::advice_for_contested(&node.id) } else { msg::advice_for_locked(&node.id) }
+}
+
 impl State {
     /// Returns a node's phase, and a message that describes what the node is waiting for.
     pub fn phase_of(&self, node: &Node) -> (Phase, Message) {
         if let Some(reason) = &node.locked {
-            return (Phase::Locked, msg::with_advice(&reason, &msg::advice_for_locked(&node.id)));
+            return (Phase::Locked, msg::with_advice(&reason, &advice_for_locked(node)));
         }
         let place = match &node.approval_status {
             ApprovalStatus::Denied(reason) => {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use muster_cluster::{
     claim,
-    facts::{Finding, KUBELET_CERTIFICATE, WAS_RESET},
+    facts::{FOREIGN_CA, Finding, KUBELET_CERTIFICATE, WAS_RESET},
     release::minor,
 };
 
@@ -20,6 +20,24 @@ impl Cluster {
         let sections = node.is_control_plane().then_some(&fields.init).into_iter().chain([&fields.join]);
         let ignored = sections.filter_map(|it| it["nodeRegistration"]["ignorePreflightErrors"].as_array()).flatten();
         ignored.filter_map(|check| check.as_str()).collect()
+    }
+
+    /// Returns a finding if another CA than the cluster's is why the Node of `node` is not Ready.
+    fn foreign_ca_finding(&self, node: &Node) -> Option<Finding> {
+        if self.has_foreign_kubelet_certificate(node) {
+            let seen = "its kubelet's certificate is from another CA";
+            return Some(Finding::warning(KUBELET_CERTIFICATE, seen, "wait until Muster has replaced it"));
+        } else if !(node.is_observed_not_ready() && self.is_distrusted_by(node)) {
+            return None;
+        }
+        let fix = if node.has_later_keys(self) {
+            "see the cluster's condition CertificatesValid, because the node claims later keys than Muster has"
+        } else if self.lacks_keys(node, JobKind::UpdateKubeletPki) {
+            "wait until Muster has updated its keys. If the cluster is paused, resume it"
+        } else {
+            "restore the CA in /etc/kubernetes/kubelet.conf, or remove the node and join it again"
+        };
+        Some(Finding::warning(FOREIGN_CA, "its kubelet trusts only other CAs than the cluster's", fix))
     }
 }
 
@@ -38,6 +56,9 @@ impl State {
         } else if node.phase == Phase::Installing || (node.has_joined() && !report.joined) {
             // The report describes the machine before its installation or its join.
             all.retain(|finding| finding.check == WAS_RESET);
+        }
+        if report.joined && report.finding(KUBELET_CERTIFICATE).is_none() {
+            all.extend(cluster.and_then(|cluster| cluster.foreign_ca_finding(node)));
         }
         for finding in all.iter_mut().filter(|finding| finding.check == KUBELET_CERTIFICATE) {
             if let Some(status) = self.kubelet_repair_status(node) {

@@ -21,6 +21,21 @@ messages! {
     removed_by_user() = "removed by a user";
     unlocked_by_user() = "unlocked by a user";
     advice_for_locked(id) = "see `muster describe node`, then `muster node unlock {id}`";
+    advice_for_contested(id) =
+        "read the new fingerprint on the real machine's console, then run `muster node unlock {id} --fingerprint \
+         FINGERPRINT`";
+    keys_contested() = "2 machines hold its keys, and Muster cannot tell which is the real one";
+    duplicate_agent_seen() = "a second agent has used its key";
+    key_revision_reverted() =
+        "it reports older cluster keys than it had before: its files were restored, or its key was copied";
+    secrets_need_consent(why, id) =
+        "it gets no secrets, because {why}; check the machine, then run `muster node unlock {id}`";
+    secrets_need_new_keys() = "it gets no secrets until its agent has replaced its own keys";
+    rebind_not_needed() = "its keys are not contested: unlock it without --fingerprint";
+    rebind_without_machine(node) =
+        "belongs to no waiting machine that has been {node}: start that machine's agent, and read the fingerprint again \
+         once it shows PendingApproval";
+    from_before_copy() = "from before its keys were copied";
     advice_for_denied(id) = "if that was a mistake, `muster node remove {id}` lets it enrol again";
     with_advice(reason, advice) = "{reason}; {advice}";
     previously_removed(label, reason) = "it was removed as {label} ({reason}); to approve it again, ";

@@ -26,9 +26,15 @@ impl State {
             None => view.members.iter().find(|it| it.member.name == name.as_str()),
         });
         let version = cluster.health.api_server_versions.get(name.as_str());
+        // Any host can take a dead node's address, so the BMC's reading counts for more.
+        let is_read_off = self.is_fenced(cluster, name) && cluster.fence(name).is_some_and(|it| it.off_ms.is_some());
+        let is_agent = |node: &Node, machine: &Node| {
+            claims_to_be(node, machine)
+                && (has_key_of(node, machine) || (!is_read_off && has_address_of(node, machine)))
+        };
         if node.is_some_and(|node| node.attached.is_some()) {
             Some(msg::its_agent_is_connected())
-        } else if let Some(machine) = node.and_then(|node| self.pending_machines().find(|it| is_agent_of(node, it))) {
+        } else if let Some(machine) = node.and_then(|node| self.pending_machines().find(|it| is_agent(node, it))) {
             Some(msg::its_agent_awaits_approval(&claim::word(machine.id.as_str())))
         } else if let Some(watched) = member.filter(|it| it.healthy) {
             Some(msg::its_etcd_member_responds(&watched.member.id))
@@ -55,11 +61,17 @@ fn detects_silent_kubelets(cluster: &Cluster) -> bool {
         && cluster.condition(ControllerManagerReady).status != ConditionStatus::False
 }
 
-/// Checks whether a pending machine is the agent of `node`. Anyone can claim a node ID, so the machine
-/// must also have one of the node's keys or, because keys rotate after a backup, its address.
-fn is_agent_of(node: &Node, machine: &Node) -> bool {
-    let Some(from) = machine.pending_from().filter(|_| machine.facts.was_node == node.id.as_str()) else {
-        return false;
-    };
-    node.identity.previous.contains(&machine.identity.key) || node.facts.addresses.iter().any(|own| own == from)
+/// Checks whether a pending machine says that it was `node`. Anyone can claim a node ID.
+fn claims_to_be(node: &Node, machine: &Node) -> bool {
+    machine.facts.was_node == node.id.as_str()
+}
+
+fn has_key_of(node: &Node, machine: &Node) -> bool {
+    node.identity.previous.contains(&machine.identity.key)
+}
+
+/// Checks whether a pending machine has enrolled from an address of `node`. Keys rotate after a backup, so this
+/// may be all that links the two.
+fn has_address_of(node: &Node, machine: &Node) -> bool {
+    machine.pending_from().is_some_and(|from| node.facts.addresses.iter().any(|own| own == from))
 }

@@ -98,8 +98,9 @@ pub struct Identity {
     pub key: Digest,
     /// The PKCS#10 certificate request for the node's current identity key, as DER.
     pub csr: Bytes,
-    /// The HPKE public key to which the node's secrets are sealed.
-    pub sealing_key: Bytes,
+    /// The HPKE public key to which the node's secrets are sealed. Servers read it through
+    /// [`State::recipient`](crate::State::recipient).
+    pub(crate) sealing_key: Bytes,
     /// The node's certificate, once issued.
     pub certificate: Option<Certificate>,
     /// The renewed key, if the node has not used it yet.
@@ -110,6 +111,9 @@ pub struct Identity {
     /// node's other keys.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub device_key: Option<crate::record::DeviceKey>,
+    /// The node's progress in replacing keys that may have been copied.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub forced_renewal: crate::record::ForcedRenewal,
 }
 
 impl Identity {
@@ -125,9 +129,15 @@ impl Identity {
         let next = self.next.as_ref().filter(|next| next.key == *key).map(|next| &next.csr);
         if self.key == *key { Some(&self.csr) } else { next }
     }
+
+    /// Checks whether `key` and `sealing_key` are the node's current keys, or its next ones.
+    pub(crate) fn has_keys(&self, key: &Digest, sealing_key: &Bytes) -> bool {
+        let is_next = |next: &NextIdentity| next.key == *key && next.sealing_key == *sealing_key;
+        (self.key == *key && self.sealing_key == *sealing_key) || self.next.as_ref().is_some_and(is_next)
+    }
 }
 
-/// A node's renewed identity key, which replaces the current key when the node first uses it.
+/// A node's renewed keys, which replace the current ones when the node first uses the identity key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NextIdentity {
@@ -135,6 +145,8 @@ pub struct NextIdentity {
     pub key: Digest,
     /// The PKCS#10 certificate request for the node's renewed identity key, as DER.
     pub csr: Bytes,
+    /// The new HPKE public key.
+    pub(crate) sealing_key: Bytes,
     /// The certificate for the new key, once issued.
     pub certificate: Option<Certificate>,
     /// A device key in firmware, which is bound to the node when the new key is first used.
@@ -151,8 +163,8 @@ pub struct Instances {
     pub last: u64,
     /// The ID of the previous process.
     pub before: u64,
-    /// The number of consecutive times that an agent process has reconnected after another process
-    /// replaced it.
+    /// The number of times that an agent process has reconnected after another process replaced it, since
+    /// the node was last unlocked.
     pub returns: u32,
 }
 
@@ -162,15 +174,16 @@ impl Instances {
         self.last == 0
     }
 
-    /// Records that an agent process has connected. Returns the number of consecutive times that a
-    /// replaced process has reconnected.
-    pub fn record(&mut self, instance: u64) -> u32 {
+    /// Records that an agent process has connected, and returns whether another one had replaced it.
+    /// `was_taken_over` is the process's own report of that, which no choice of IDs by the other can hide.
+    pub fn record(&mut self, instance: u64, was_taken_over: bool) -> bool {
         if instance == 0 || instance == self.last {
-            return 0;
+            return false;
         }
-        self.returns = if instance == self.before { self.returns + 1 } else { 0 };
+        let has_returned = instance == self.before || (was_taken_over && !self.is_empty());
+        self.returns += u32::from(has_returned);
         self.before = std::mem::replace(&mut self.last, instance);
-        self.returns
+        has_returned
     }
 }
 
@@ -252,6 +265,10 @@ pub struct Node {
     pub preflight_judged: u64,
     /// Whether the preflight report passed.
     pub preflight_passed: bool,
+    /// The highest revision of its cluster's keys that this control plane has reported since it joined, or was
+    /// last unlocked.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub pki_reached: u64,
     /// The kernel boot ID that the agent last reported.
     pub boot_id: String,
     /// The last two agent processes that connected.
@@ -345,9 +362,16 @@ impl Node {
         self.placement().is_some_and(|place| place.role == Role::ControlPlane)
     }
 
-    /// Fails if the node is locked.
-    pub(crate) fn check_unlocked(&self) -> Result<(), crate::Refusal> {
-        self.locked.clone().map_or(Ok(()), |reason| Err(crate::Refusal::Locked(reason)))
+    /// Checks that the node is not locked.
+    ///
+    /// # Errors
+    /// Returns the reason of the lock.
+    pub fn check_unlocked(&self) -> Result<(), crate::Refusal> {
+        match &self.locked {
+            Some(_) if self.is_contested() => Err(crate::Refusal::KeyCopied { node: self.label() }),
+            Some(reason) => Err(crate::Refusal::Locked(reason.clone())),
+            None => Ok(()),
+        }
     }
 
     /// Fails if the machine is not approved.

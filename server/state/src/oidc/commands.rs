@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::record::{AccessRule, Issuer, IssuerSpec, OidcIdentity, SignInRecord};
 use crate::{
-    Refusal, State,
+    Reason, Refusal, State,
     command::AddUser,
     limits,
-    message::{Message, msg},
+    message::{LIST_MAX, Message, msg},
     record::{SealedSecret, User},
     state::{Change, Context},
+    users::settings::{self, Owner, SettingId},
 };
 
 /// Creates or replaces an issuer. Revokes its users if they might not get the same access again.
@@ -28,13 +29,15 @@ pub struct SetIssuer {
 
 impl SetIssuer {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check_auditable(state)?;
+        let event = msg::issuer_applied(&self.describe());
         let Self { name, spec, client_secret } = self;
         state.check_sealed(&client_secret)?;
         let old = state.issuers.get(&name);
         if old.is_none() && state.issuers.len() >= limits::ISSUERS_MAX {
             return Err(Refusal::full("issuers", limits::ISSUERS_MAX));
         }
-        if client_secret.is_none() && old.is_some_and(|old| old.spec == spec) {
+        if client_secret.is_none() && old.is_some_and(|old| old.spec == spec && old.disabled_rules.is_empty()) {
             return Ok(());
         }
         let same_client = old.filter(|old| old.spec.url == spec.url && old.spec.client_id == spec.client_id);
@@ -43,18 +46,36 @@ impl SetIssuer {
             state.revoke_sign_ins(context, |identity, _| identity.issuer == name);
         }
         // Each change is audited, so the audit log's sequence number never repeats.
-        state.issuers.insert(name, Issuer { spec, client_secret, revision: state.audit.last });
+        let issuer = Issuer { spec, disabled_rules: Vec::new(), client_secret, revision: state.audit.last };
+        state.issuers.insert(name, issuer);
+        state.event(true, Reason::IssuerChanged, event, None, None);
         state.changes.push(Change::Other);
         Ok(())
     }
 
-    /// Describes the issuer for the audit log.
+    fn check_auditable(&self, state: &State) -> Result<(), Refusal> {
+        if self.spec.rules.iter().any(|rule| rule.scope.clusters().count() > LIST_MAX) {
+            return Err(Refusal::invalid("spec.rules", msg::rule_with_too_many_clusters(&LIST_MAX)));
+        }
+        let before = state.settings_of(&Owner::Issuer(self.name.clone()));
+        settings::check_auditable(
+            &before,
+            &settings::of_issuer(state, &self.name, &self.spec),
+            limits::ISSUER_GRANTS_MAX,
+        )
+    }
+
+    /// Describes the issuer for the audit log. Each new rule has a record of its own.
+    pub(crate) fn describe(&self) -> Message {
+        msg::issuer_with_rules(&self.name, &self.spec.url, &self.spec.rules.len())
+    }
+}
+
+impl AccessRule {
+    /// Describes the rule for the audit log.
     pub(crate) fn describe(&self, state: &State) -> Message {
-        let rule = |AccessRule { claims, role, scope }: &AccessRule| {
-            let claims = Message::list(claims.iter().map(|(name, value)| msg::required_claim(name, value)));
-            scope.qualify(state, msg::access_rule(role, &claims))
-        };
-        msg::issuer_with_rules(&self.name, &self.spec.url, &Message::list(self.spec.rules.iter().map(rule)))
+        let claims = Message::list(self.claims.iter().map(|(name, value)| msg::required_claim(name, value)));
+        self.scope.qualify(state, msg::access_rule(&self.role, &claims))
     }
 }
 
@@ -70,6 +91,7 @@ impl DeleteIssuer {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         state.issuers.remove(&self.name).ok_or_else(|| Refusal::not_found("issuer", &self.name))?;
         state.revoke_sign_ins(context, |identity, _| identity.issuer == self.name);
+        state.event(true, Reason::IssuerChanged, msg::issuer_deleted(&self.name), None, None);
         state.changes.push(Change::Other);
         Ok(())
     }
@@ -105,14 +127,7 @@ impl SignIn {
             return Err(Refusal::Exists { kind: "user".into(), name: user.name });
         }
         let is_person = issuer.spec.client_id.is_some();
-        let limit = if is_person { limits::SIGN_INS_PER_PERSON_MAX } else { limits::SIGN_INS_PER_PIPELINE_MAX };
-        if state.sign_ins_of(identity).count() >= limit {
-            return Err(Refusal::full(msg::sign_ins_per_hour(&identity.describe()), limit));
-        }
-        let of_issuer = state.users.values().filter_map(User::oidc_identity).filter(|it| it.issuer == identity.issuer);
-        if of_issuer.count() >= limits::USERS_MAX {
-            return Err(Refusal::full(msg::sign_ins_per_hour(&msg::issuer(&identity.issuer)), limits::USERS_MAX));
-        }
+        state.make_room_for(&record)?;
         // The jobs of a pipeline share a subject, but may match different rules.
         if is_person {
             let has_more = |earlier: &User| earlier.role > user.role || !user.scope.covers(&earlier.scope);
@@ -178,6 +193,54 @@ impl OidcIdentity {
 }
 
 impl State {
+    /// Disables the rules of issuer `name` that are among `revoked`, or all if the issuer itself is, and
+    /// revokes its users. `user` is the user whose revocation causes this.
+    pub(crate) fn disable_rules(&mut self, name: &str, revoked: &BTreeSet<SettingId>, user: &str, context: Context) {
+        let Some(issuer) = self.issuers.get_mut(name) else { return };
+        let is_revoked = |rule: &mut AccessRule| {
+            revoked.contains(&SettingId::of_issuer()) || revoked.contains(&SettingId::of_rule(rule))
+        };
+        let disabled: Vec<AccessRule> = issuer.spec.rules.extract_if(.., is_revoked).collect();
+        let event = msg::issuer_rules_disabled(&name, &disabled.len(), &user);
+        issuer.disabled_rules.extend(disabled);
+        // A sign-in that was verified against the earlier rules must fail.
+        issuer.revision = self.audit.last;
+        self.revoke_sign_ins(context, |identity, _| identity.issuer == name);
+        self.event(true, Reason::IssuerChanged, event, None, None);
+    }
+
+    /// Checks the limits on sign-ins. A person who has reached theirs loses the oldest one instead, so
+    /// that nobody can lock them out by making their browser sign in.
+    fn make_room_for(&mut self, record: &SignInRecord) -> Result<(), Refusal> {
+        let SignInRecord { identity, rule, .. } = record;
+        let sign_ins = self.users.values().filter_map(|user| user.sign_in.as_ref());
+        let of_issuer: Vec<_> = sign_ins.filter(|it| it.identity.issuer == identity.issuer).collect();
+        if rule.is_some() && of_issuer.iter().filter(|it| it.rule == *rule).count() >= limits::SIGN_INS_PER_RULE_MAX {
+            let owner = msg::this_rule(&identity.issuer);
+            return Err(Refusal::full(msg::sign_ins_per_hour(&owner), limits::SIGN_INS_PER_RULE_MAX));
+        }
+        if rule.is_none() && self.sign_ins_of(identity).count() >= limits::SIGN_INS_PER_PERSON_MAX {
+            let oldest = self.sign_ins_of(identity).min_by_key(|(_, user)| (user.revoked_ms.is_none(), user.added_ms));
+            if let Some(name) = oldest.map(|(name, _)| name.clone()) {
+                self.replace_sign_in(name);
+            }
+        } else if of_issuer.len() >= limits::USERS_MAX {
+            return Err(Refusal::full(msg::sign_ins_per_hour(&msg::issuer(&identity.issuer)), limits::USERS_MAX));
+        }
+        Ok(())
+    }
+
+    /// Deletes a person's sign-in. Another one takes over what it has created, so that a revocation of
+    /// the person still finds that. Its token need not be remembered: no caller can present it.
+    fn replace_sign_in(&mut self, name: String) {
+        let Some(replaced) = self.users.remove(&name) else { return };
+        let others = self.users.values_mut().filter(|user| user.oidc_identity() == replaced.oidc_identity());
+        if let Some(newest) = others.max_by_key(|user| user.expires_ms) {
+            newest.made.extend(replaced.made);
+        }
+        self.changes.extend([Change::UserGone(name), Change::Fleet]);
+    }
+
     /// Revokes sign-ins and the users that they added. There can be thousands, so it adds no events.
     fn revoke_sign_ins(&mut self, context: Context, matches: impl Fn(&OidcIdentity, &User) -> bool) {
         let matching = self.users.iter().filter(|(_, user)| user.oidc_identity().is_some_and(|it| matches(it, user)));

@@ -10,7 +10,12 @@ use super::{Kind, Work, nothing_to_retry};
 use crate::{
     NodeId, Refusal, State,
     disruption::{Override, control_planes::why_unable},
-    maintenance::{Task, commands::advance_maintenance::require, passes::Pass, record::Cycle},
+    maintenance::{
+        Task,
+        commands::advance_maintenance::require,
+        passes::Pass,
+        record::{Cycle, Step},
+    },
     message::{Message, ToMessage, msg},
     record::{Cluster, Job, JobInput, JobKind, JobState, Node, Operation, Outcome, Target},
     state::Context,
@@ -57,7 +62,7 @@ impl Work for JobWork {
             }
             Some(_) => why_unable(node, kind).unwrap_or_else(|| msg::target_job_running(&kind)),
             None => why_not_ready(node, kind)
-                .or_else(|| Some(state.job_blocker(node, kind, target.overrides(node), state.now_ms)?.to_message()))?,
+                .or_else(|| Some(state.job_blocker(node, kind, target.overrides(), state.now_ms)?.to_message()))?,
         };
         Some((why, false))
     }
@@ -100,7 +105,12 @@ pub(crate) fn why_refused(cluster: &Cluster, node: &Node, kind: JobKind) -> Opti
 
 /// Returns why the node cannot run a job of this kind now, apart from the disruption policy.
 pub(super) fn why_not_ready(node: &Node, kind: JobKind) -> Option<Message> {
-    let cycle = node.maintenance.cycle.as_ref().filter(|cycle| Cycle::is_active(cycle));
+    // These steps wait for the kubelet, so its restart must not wait for them.
+    let needs_restart = |cycle: &Cycle| {
+        let needs_kubelet = matches!(cycle.step, Step::Draining | Step::Returning | Step::Verifying);
+        kind == JobKind::RestartKubelet && needs_kubelet && !node.counts_as_ready()
+    };
+    let cycle = node.maintenance.cycle.as_ref().filter(|cycle| cycle.is_active() && !needs_restart(cycle));
     let has_work = cycle.is_some() || node.maintenance_job().is_some() || node.maintenance.removal.is_some();
     why_unable(node, kind).or_else(|| (has_work && node.maintenance.failure.is_none()).then(msg::target_in_maintenance))
 }
@@ -120,15 +130,8 @@ impl Job {
 }
 
 impl Target {
-    fn overrides(&self, node: &Node) -> &'static [Override] {
-        if self.is_urgent {
-            &[Override::Now]
-        } else if node.is_down_in_maintenance() {
-            // Its maintenance has failed, and the job may be the fix.
-            &[Override::Requested, Override::Blocking]
-        } else {
-            &[Override::Requested]
-        }
+    const fn overrides(&self) -> &'static [Override] {
+        if self.is_urgent { &[Override::Now] } else { &[Override::Requested] }
     }
 }
 
@@ -140,7 +143,7 @@ impl Operation {
             && JobWork(pass).job(node, target).is_none()
             && self.canary_wait(node).is_none()
             && why_not_ready(node, pass.job?).is_none();
-        is_due.then(|| Task { pass, overrides: target.overrides(node).to_vec(), deadline_ms: u64::MAX })
+        is_due.then(|| Task { pass, overrides: target.overrides().to_vec(), deadline_ms: u64::MAX })
     }
 }
 

@@ -15,6 +15,7 @@ use crate::{
     maintenance::commands::advance_maintenance::require,
     message::{Message, msg},
     nodes::commands::lock,
+    operation::Kind,
     record::{Node, Outcome},
     state::Context,
 };
@@ -129,6 +130,11 @@ impl AdvancePower {
                 state.change_machine(cluster, name, |machine| machine.in_flight = None);
                 self.change_node(state, |node| node.maintenance.switched_off = None);
             }
+            PowerMove::VerifyReturn => state.verify_return(cluster, name),
+            PowerMove::FreePlace => {
+                state.pass_turn(cluster, name);
+                state.free_place(cluster, name);
+            }
             PowerMove::DropClaim => state.change_machine(cluster, name, |machine| machine.claim = None),
         }
     }
@@ -144,6 +150,7 @@ impl AdvancePower {
             machine.in_flight = Some(InFlight { state: step.leaves_machine(), count, expires_ms });
         });
         if step == Step::Switch(PowerState::Off) {
+            state.hold_place_for_power_cut(cluster, name);
             self.change_node(state, |node| node.maintenance.switched_off = node.attached);
         }
     }
@@ -157,6 +164,7 @@ impl AdvancePower {
         let (Self { cluster, name, .. }, now_ms) = (self, context.now_ms);
         let Some(task) = state.power_task(cluster, name) else { return };
         let (kind, is_connected) = (task.operation.kind, task.cluster.is_connected());
+        let (removal, has_place) = (task.removal(), task.cluster.place(name).is_some());
         // The machine is off, so these are the entries of the system that is being replaced.
         let is_reinstall =
             task.step() == Some(Step::NetworkBoot) && task.work.provision.iter().any(|it| it.former.is_some());
@@ -165,6 +173,10 @@ impl AdvancePower {
 
         let Some(work) = state.machine_work(cluster, name).filter(|work| !work.steps.is_empty()) else { return };
         let done = work.steps.remove(0);
+        // A node that was already out of service has no place to return to.
+        if done == Step::Switch(PowerState::On) && kind == Kind::Power && !has_place {
+            work.steps.clear();
+        }
         (work.since_ms, work.is_sent, work.error) = (now_ms, false, Message::default());
         work.was_read_off |= done == Step::Switch(PowerState::Off);
         work.provision.iter_mut().filter(|_| done == Step::NetworkBoot).for_each(|it| it.off_ms = now_ms);
@@ -172,6 +184,8 @@ impl AdvancePower {
         state.changes.push(Change::InCluster(cluster.clone()));
         match next {
             None => state.end_machine_work(cluster, name, Outcome::Succeeded(success(kind, done, is_connected))),
+            // The move is due only if the removal is accepted.
+            Some(Step::AwaitRemoval) => removal.into_iter().for_each(|removal| _ = removal.apply(state, context)),
             Some(Step::Taint) => state.begin_fence(cluster, name, off_ms),
             Some(Step::Untaint) => self.end_fence(state, msg::user_has_unfenced()),
             Some(_) => {}

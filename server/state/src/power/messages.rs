@@ -11,8 +11,11 @@ messages! {
     bmc_is_bound_elsewhere(name, cluster) = "this system is bound to {name} of cluster {cluster}: unbind that first";
     bmc_of_other_machine(name, uuid, serial) = "wrong identity: the BMC's system (UUID {uuid:?}, serial number \
         {serial:?}) is not the hardware of {name}: bind the right BMC with `muster node bmc bind`";
-    bmc_of_other_node(name) = "wrong identity: its machine is now another node: a fleet administrator can run \
-        `muster node bmc unbind {name}`, and bind the BMC to that node";
+    bmc_of_other_node(node, cluster) = "this system is {node} of cluster {cluster}: bind it to that node, or remove that node";
+    bmc_is_suspended(why, name) = "the binding of its BMC is suspended, because {why}: if the machine is still \
+        {name}, a fleet administrator can resume it with `muster node bmc bind {name} URL`";
+    its_node_was_removed() = "its node was removed";
+    its_hardware_is_another_node() = "its hardware was approved under another name or in another cluster";
     machine_is_unknown() = "the cluster has no such node, and its file lists none: add it with `muster node import`";
     machine_has_no_bmc(name) = "it has no BMC: a fleet administrator can bind one with `muster node bmc bind {name} URL`";
     fence_needs_bmc(name) = "it has no BMC: power it off yourself, and run `muster node fence {name} --powered-off`";
@@ -41,6 +44,8 @@ messages! {
         off with `muster node fence {name} --powered-off`";
     row_has_node(name) = "it already has a node: to install it again, run `muster node reinstall {name}`";
     reinstall_needs_node(name) = "it has no node: run `muster node provision {name}`";
+    reinstall_during_removal(name) = "it is being removed: once that has ended, power it off and run `muster node \
+        provision {name}`";
     reinstall_booted_from_disk() = "it has booted from its disk instead of the network, so nothing is installed: check \
         its firmware's boot order, power it off, and run `muster node provision`";
     batch_is_full(size) = "waiting for a place in the batch of {size}";
@@ -55,6 +60,25 @@ messages! {
         impostor: compare their keys with the one on the console";
     claimant_approved(id, key) = "approved machine {id} with key {key}, because the boot network is trusted";
     claimant_not_approved(id) = "it cannot be approved automatically: `muster node approve {id}` shows why";
+    quorum_loss_allowed() = "; etcd may lose its quorum";
+    quorum_is_unknown() = "it still runs, and etcd does not answer whether it would keep its quorum: to cut the power \
+        regardless, add --allow-quorum-loss";
+    quorum_needs_machine(left, voters) = "etcd would lose its quorum, with {left} of {voters} voters left: to cut the \
+        power regardless, add --allow-quorum-loss";
+    node_has_recovered(sign) = "it has recovered since the request ({sign}), so it keeps its power and its Pods";
+    power_cut_expired(why) = "the request expired after 5 minutes, and the power was not cut: {why}. To cut it \
+        during a pause or beyond the budget, repeat the command with --now; beside a control plane that is down, with \
+        --allow-quorum-loss";
+    request_not_sent() = "no server could send it in time";
+    return_verified() = "it has returned, and has passed its health gates";
+    awaiting_return() = "waiting until it is Ready again";
+    node_did_not_return(name) = "it is not Ready 30 minutes after its power-on, and keeps its place in the pool's \
+        budget: check its console, or run `muster node release {name}`";
+    name_holds_no_place() = "it holds no place in a pool's budget; `muster status` lists the names that do";
+    place_released() = "a user has released its place in the pool's budget";
+    reinstall_canary_pending(name) = "waiting until the canary {name} has returned";
+    reinstall_cannot_join(why) = "it could not join again yet: {why}";
+    earlier_reinstall_failed(name) = "not started, because the reinstall of {name} has failed";
     target_powered(state) = "is powered {state}";
     target_fenced() = "is fenced";
     target_fenced_without_taint() = "is fenced; its Node gets the taint when the cluster's API is available";

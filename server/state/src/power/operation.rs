@@ -66,6 +66,7 @@ impl State {
 
     /// Ends the work on a machine, if it has any.
     pub(super) fn end_machine_work(&mut self, cluster: &ClusterId, name: &NodeName, outcome: Outcome) {
+        self.settle_reinstall_queue(cluster, name, &outcome);
         let mut all = self.operations.get_mut(cluster).into_iter().flatten();
         let Some(operation) = all.find(|operation| operation.machines.contains_key(name)) else { return };
         operation.machines.remove(name);

@@ -4,7 +4,7 @@
 //! only if an administrator has waived the approval, and only while it is the row's sole claimant.
 
 use super::{
-    PowerMove, Progress, Task,
+    BOOT_TIMEOUT_MS, PowerMove, Progress, Task,
     record::{Provision, Step},
 };
 use crate::{
@@ -17,11 +17,9 @@ use crate::{
 /// How long after its power-on a machine can be approved without a user, in milliseconds. Large servers test
 /// their memory for 10 minutes.
 pub(super) const CLAIM_WINDOW_MS: u64 = 15 * 60_000;
-/// How long after its power-on a machine must have enrolled, in milliseconds.
-const BOOT_TIMEOUT_MS: u64 = 30 * 60_000;
 
 pub(super) fn is_queued(task: &Task<'_>) -> bool {
-    task.step() == Some(Step::AwaitSlot)
+    matches!(task.step(), Some(Step::AwaitSlot | Step::AwaitTurn))
 }
 
 fn fail(why: Message) -> Progress {

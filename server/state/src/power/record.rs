@@ -2,7 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{claim, facts::is_same_uuid};
+use muster_cluster::{
+    claim,
+    facts::is_same_uuid,
+    maintenance::{drain::DrainOptions, gates::DaemonPod},
+};
 use serde::{Deserialize, Serialize};
 use strum::Display;
 
@@ -19,6 +23,9 @@ pub struct Machine {
     /// The BMC that a fleet administrator has bound to the name.
     #[serde(skip_serializing_if = "is_default")]
     pub bmc: Option<Bmc>,
+    /// Why the BMC is not used until a fleet administrator binds it again.
+    #[serde(skip_serializing_if = "is_default")]
+    pub suspension: Option<Message>,
     /// The evidence that the machine is off.
     #[serde(skip_serializing_if = "is_default")]
     pub fence: Option<Fence>,
@@ -28,6 +35,46 @@ pub struct Machine {
     /// The node that was approved without a user, while another machine may still claim its row.
     #[serde(skip_serializing_if = "is_default")]
     pub claim: Option<Claim>,
+    /// The place in a pool's budget that the name holds until it has returned.
+    #[serde(skip_serializing_if = "is_default")]
+    pub place: Option<Place>,
+}
+
+/// One unit of a pool's `maxUnavailable`, which belongs to a node name until a node with that name is Ready
+/// and has passed its health gates. Unlike a maintenance cycle, it outlasts the node's record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Place {
+    /// The pool.
+    pub pool: String,
+    /// Why the node is absent.
+    pub cause: Absence,
+    /// When its absence began.
+    pub since_ms: u64,
+    /// The node that was taken out of service.
+    pub former: NodeId,
+    /// Its boot ID at that time.
+    pub boot_id: String,
+    /// Its value of the cluster's `maintenanceDomain` label, if it had one.
+    pub domain: Option<String>,
+    /// Its DaemonSet Pods that were Ready before its drain. `None` if it was not drained.
+    pub daemons: Option<Vec<DaemonPod>>,
+    /// Whether the name is Ready again, and its health gates have begun.
+    pub has_returned: bool,
+}
+
+/// The reason why a node name is absent from its pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display)]
+pub enum Absence {
+    /// Its machine's power was cut.
+    #[strum(to_string = "power cut")]
+    PowerCut,
+    /// Its machine is installed again.
+    #[strum(to_string = "reinstall")]
+    Reinstall,
+    /// Its machine succeeds a node that was removed.
+    #[strum(to_string = "replacement")]
+    Replacement,
 }
 
 /// A Redfish service, and one of its systems.
@@ -127,6 +174,8 @@ pub struct Claim {
 pub enum Step {
     /// The machine waits for a place in the batch.
     AwaitSlot,
+    /// The node waits for the reinstalls before it. Its removal starts when this step ends.
+    AwaitTurn,
     /// The node is removed from its cluster.
     AwaitRemoval,
     /// The BMC is asked for this state, and reports it.
@@ -145,6 +194,8 @@ pub enum Step {
     AwaitMachine,
     /// The machine is approved, installed and joined.
     AwaitReady,
+    /// The node is Ready again, and passes its health gates.
+    AwaitReturn,
 }
 
 impl Step {
@@ -170,11 +221,17 @@ impl Step {
 pub struct MachineWork {
     /// The steps that are left, starting with the current one.
     pub steps: Vec<Step>,
-    /// When the current step began.
+    /// When the current step began, or when the last machine whose turn it awaited returned.
     pub since_ms: u64,
     /// Whether the user has requested the work with `--now`.
     #[serde(skip_serializing_if = "is_default")]
     pub is_urgent: bool,
+    /// Whether the user has allowed the power cut to cost etcd its quorum.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allows_quorum_loss: bool,
+    /// The state of the node if the work is a fence, or the power cut of a node that has failed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub outage: Option<Outage>,
     /// Whether a leader has committed the current step's request to the BMC.
     #[serde(skip_serializing_if = "is_default")]
     pub is_sent: bool,
@@ -187,6 +244,18 @@ pub struct MachineWork {
     /// The settings of a provisioning or a reinstall.
     #[serde(skip_serializing_if = "is_default")]
     pub provision: Option<Provision>,
+}
+
+/// The state of a node when its power cut was requested, which later shows whether it has recovered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Outage {
+    /// When the power cut was requested.
+    pub since_ms: u64,
+    /// The agent's stream, whose end the servers may not have noticed yet.
+    pub stream: Option<Attachment>,
+    /// Whether the node was known to be Ready, as it is for up to a minute after a failure.
+    pub was_ready: bool,
 }
 
 /// The settings with which a machine is taken from powered off to Ready.
@@ -205,4 +274,10 @@ pub struct Provision {
     pub former: Option<NodeId>,
     /// The stable IDs of the disks that hold its system, until the new node may overwrite them.
     pub disks: BTreeSet<String>,
+    /// The options of the drain of the node that is reinstalled.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub drain: DrainOptions,
+    /// Whether the operation has reinstalled a node of the same pool, which is then its canary.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_passed_canary: bool,
 }

@@ -8,11 +8,10 @@ use strum::{Display, EnumString};
 
 use super::{
     operation::target_id,
-    record::{Bmc, Machine, MachineWork, PowerState, Provision, Step},
+    record::{Bmc, Machine, MachineWork, Outage, PowerState, Provision, Step},
 };
 use crate::{
     ClusterId, NodeName, Reason, Refusal, State,
-    command::StartRemoval,
     message::{Message, msg},
     operation::Kind,
     record::{Cluster, Node, Outcome},
@@ -23,7 +22,7 @@ fn refusal(name: &NodeName, why: &Message) -> Refusal {
     Refusal::invalid("nodes", msg::detail(name, why))
 }
 
-/// Binds a BMC to a node name, replaces it, or unbinds it. The proposer has verified it.
+/// Binds a BMC to a node name, which also resumes a suspended binding, or unbinds it. The proposer has verified it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetBmc {
@@ -40,11 +39,11 @@ impl SetBmc {
         let cluster = state.cluster(&self.cluster)?;
         state.check_sealed(self.bmc.iter().map(|bmc| &bmc.credentials))?;
         self.check(state, cluster).map_err(|why| refusal(&self.name, &why))?;
-        if cluster.bmc(&self.name) == self.bmc.as_ref() {
+        if cluster.bmc(&self.name) == self.bmc.as_ref() && cluster.why_bmc_is_suspended(&self.name).is_none() {
             return Ok(());
         }
         let text = self.describe();
-        state.change_machine(&self.cluster, &self.name, |machine| machine.bmc = self.bmc);
+        state.change_machine(&self.cluster, &self.name, |machine| (machine.bmc, machine.suspension) = (self.bmc, None));
         state.machine_event(Reason::BmcChanged, &text, &self.cluster, &self.name);
         Ok(())
     }
@@ -61,6 +60,10 @@ impl SetBmc {
             return Err(msg::machine_is_unknown());
         } else if state.is_hardware_of(cluster, name, &bmc.identity) == Some(false) {
             return Err(bmc.identity.mismatch(name));
+        } else if let Some(other) = state.other_node_of(cluster, name, &bmc.identity) {
+            let owner =
+                other.placement().and_then(|it| state.clusters.get(&it.cluster)).map(|it| it.spec.name.as_str());
+            return Err(msg::bmc_of_other_node(&other.label(), &owner));
         }
         // Two names for one system would let the work on one defeat the fence of the other.
         let mut all = state.clusters.values().flat_map(|of| of.machines.iter().map(move |(name, it)| (of, name, it)));
@@ -94,12 +97,14 @@ pub enum PowerAction {
     Provision,
     /// Removes a node, and provisions its machine again.
     Reinstall,
+    /// Frees the place in the pool's budget of a name that has not returned. It starts no operation.
+    Release,
 }
 
 impl PowerAction {
     const fn kind(self) -> Kind {
         match self {
-            Self::On | Self::Off | Self::Cycle => Kind::Power,
+            Self::On | Self::Off | Self::Cycle | Self::Release => Kind::Power,
             Self::Fence | Self::FencePoweredOff => Kind::Fence,
             Self::Unfence => Kind::Unfence,
             Self::Provision => Kind::Provision,
@@ -121,6 +126,9 @@ pub struct RequestPower {
     pub action: PowerAction,
     /// Whether the work starts regardless of pauses and budgets. An unfence then does not wait for volumes.
     pub now: bool,
+    /// For `Off`, `Cycle` and `Fence`, whether a running control plane loses its power even if etcd needs it.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub allows_quorum_loss: bool,
     /// For `On` and `Cycle`, whether the machines boot from the network once.
     pub network_boot: bool,
     /// For `Provision` and `Reinstall`, whether a row's sole claimant is approved without a user.
@@ -140,6 +148,7 @@ impl RequestPower {
             names,
             action,
             now: false,
+            allows_quorum_loss: false,
             network_boot: false,
             trusts_boot_network: false,
             batch_size: 1,
@@ -147,10 +156,12 @@ impl RequestPower {
         }
     }
 
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+    pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {
         let (cluster, kind) = (state.cluster(&self.cluster)?, self.action.kind());
         if self.names.is_empty() {
             return Err(Refusal::invalid("nodes", msg::must_not_be_empty()));
+        } else if self.action == PowerAction::Release {
+            return self.release(state);
         }
         // A repeated provisioning continues. Other work is done as last requested.
         let is_repeatable = matches!(self.action, PowerAction::Provision | PowerAction::Reinstall);
@@ -163,10 +174,9 @@ impl RequestPower {
                 }
             }
         }
-        let former = works.values().filter_map(|work| work.provision.as_ref()?.former.clone());
-        let (nodes, drain) = (former.collect::<BTreeSet<_>>(), self.drain.clone());
-        if !nodes.is_empty() {
-            StartRemoval { nodes, drain, now: self.now, ..StartRemoval::default() }.apply(state, context)?;
+        self.check_quorum(state, cluster)?;
+        for removal in works.values().filter_map(|work| work.provision.as_ref()?.removal()) {
+            removal.plan(state)?;
         }
         for name in works.keys() {
             state.end_machine_work(&self.cluster, name, Outcome::Failed(msg::replaced_by_request(&kind)));
@@ -176,7 +186,35 @@ impl RequestPower {
             state.request_operation(kind, &self.cluster, works.keys().map(target_id).collect());
             let last = state.operations.get_mut(&self.cluster).and_then(|all| all.last_mut());
             last.into_iter().for_each(|operation| operation.machines = std::mem::take(&mut works));
+            state.record_maintenance_progress(&self.cluster);
             state.refresh_cluster(&self.cluster);
+        }
+        Ok(())
+    }
+
+    fn release(&self, state: &mut State) -> Result<(), Refusal> {
+        let cluster = state.cluster(&self.cluster)?;
+        if let Some(name) = self.names.iter().find(|name| cluster.place(name).is_none()) {
+            return Err(refusal(name, &msg::name_holds_no_place()));
+        }
+        self.names.iter().for_each(|name| state.release_place(&self.cluster, name));
+        Ok(())
+    }
+
+    /// Checks that etcd keeps its quorum while the machines are off.
+    fn check_quorum(&self, state: &State, cluster: &Cluster) -> Result<(), Refusal> {
+        let off_together: Vec<BTreeSet<&NodeName>> = match self.action {
+            _ if self.allows_quorum_loss => Vec::new(),
+            PowerAction::Off | PowerAction::Fence => vec![self.names.iter().collect()],
+            PowerAction::Cycle => self.names.iter().map(|name| [name].into()).collect(),
+            PowerAction::On | PowerAction::FencePoweredOff | PowerAction::Unfence => Vec::new(),
+            PowerAction::Provision | PowerAction::Reinstall | PowerAction::Release => Vec::new(),
+        };
+        for names in off_together {
+            if let Some(why) = state.why_quorum_needs(cluster, &names) {
+                let needed = names.into_iter().filter(|name| state.may_hold_quorum(cluster, name));
+                return Err(Refusal::invalid("nodes", msg::detail(&Message::list(needed), &why)));
+            }
         }
         Ok(())
     }
@@ -189,6 +227,8 @@ impl RequestPower {
         } else if needs_bmc && bmc.is_none() {
             let is_fence = self.action == PowerAction::Fence;
             return Err(if is_fence { msg::fence_needs_bmc(name) } else { msg::machine_has_no_bmc(name) });
+        } else if let Some(why) = cluster.why_bmc_is_suspended(name).filter(|_| needs_bmc) {
+            return Err(why);
         }
         let steps = self.steps(state, cluster, name)?;
         if state.is_fenced(cluster, name) && self.action != PowerAction::Unfence && steps.contains(&ON) {
@@ -196,19 +236,36 @@ impl RequestPower {
         }
         let is_provision = steps.contains(&Step::AwaitMachine);
         let provision = is_provision.then(|| self.provision(state, cluster, name, node)).transpose()?;
-        Ok(MachineWork { steps, since_ms: state.now_ms, is_urgent: self.now, provision, ..MachineWork::default() })
+        // A power cut of a node that has failed has that failure as its reason, just as a fence does.
+        let cuts_failed = |node: &Node| {
+            matches!(self.action, PowerAction::Off | PowerAction::Cycle) && node.has_joined() && !node.counts_as_ready()
+        };
+        let failed = node.filter(|node| self.action.kind() == Kind::Fence || cuts_failed(node));
+        Ok(MachineWork {
+            steps,
+            since_ms: state.now_ms,
+            is_urgent: self.now,
+            allows_quorum_loss: self.allows_quorum_loss,
+            outage: failed.map(|node| Outage::of(cluster, node, state.now_ms)),
+            provision,
+            ..MachineWork::default()
+        })
     }
 
     fn steps(&self, state: &State, cluster: &Cluster, name: &NodeName) -> Result<Vec<Step>, Message> {
-        use Step::{AwaitDetach, AwaitMachine, AwaitReady, AwaitRemoval, AwaitSilence, AwaitSlot, NetworkBoot};
-        let (node, bmc) = (state.node_named(&cluster.id, name), cluster.bmc(name));
+        use Step::{
+            AwaitDetach, AwaitMachine, AwaitReady, AwaitRemoval, AwaitReturn, AwaitSilence, AwaitSlot, AwaitTurn,
+            NetworkBoot,
+        };
+        let node = state.node_named(&cluster.id, name);
+        let bmc = cluster.bmc(name).filter(|_| cluster.why_bmc_is_suspended(name).is_none());
         let can_fence = node.is_some_and(|node| !node.steps.is_empty()) || state.relies_on_off(cluster, name);
         let is_verified = bmc.is_some_and(|bmc| state.is_hardware_of(cluster, name, &bmc.identity).is_some());
         let boot = self.network_boot.then_some(NetworkBoot);
         let steps = match self.action {
             PowerAction::On => vec![boot, Some(ON)],
             PowerAction::Off => vec![Some(OFF)],
-            PowerAction::Cycle => vec![Some(OFF), boot, Some(ON)],
+            PowerAction::Cycle => vec![Some(OFF), boot, Some(ON), Some(AwaitReturn)],
             PowerAction::Fence | PowerAction::FencePoweredOff if !can_fence => return Err(msg::fence_needs_member()),
             // Without an identifier to compare, only the node's silence shows that the BMC is its own.
             PowerAction::Fence => vec![Some(OFF), (!is_verified).then_some(AwaitSilence), Some(Step::Taint)],
@@ -217,7 +274,10 @@ impl RequestPower {
             PowerAction::Unfence if !state.is_fenced(cluster, name) => return Err(msg::machine_is_not_fenced()),
             PowerAction::Unfence => vec![(!self.now).then_some(AwaitDetach), bmc.map(|_| ON), Some(Step::Untaint)],
             PowerAction::Provision => [AwaitSlot, NetworkBoot, ON, AwaitMachine, AwaitReady].map(Some).into(),
-            PowerAction::Reinstall => [AwaitRemoval, OFF, NetworkBoot, ON, AwaitMachine, AwaitReady].map(Some).into(),
+            PowerAction::Reinstall => {
+                [AwaitTurn, AwaitRemoval, OFF, NetworkBoot, ON, AwaitMachine, AwaitReady, AwaitReturn].map(Some).into()
+            }
+            PowerAction::Release => Vec::new(),
         };
         Ok(steps.into_iter().flatten().collect())
     }
@@ -239,6 +299,8 @@ impl RequestPower {
         match (self.action == PowerAction::Reinstall, node) {
             (false, Some(_)) => Err(msg::row_has_node(name)),
             (true, None) => Err(msg::reinstall_needs_node(name)),
+            // That removal waits for no canary, and may end before the reinstall's turn.
+            (true, Some(node)) if node.maintenance.removal.is_some() => Err(msg::reinstall_during_removal(name)),
             (true, Some(_)) if pool.install.os_image.is_empty() => Err(msg::wipe_without_os_image(&pool.name)),
             (true, Some(node)) if !state.has_os_image(&pool.install.os_image, node) => Err(msg::os_image_missing(
                 &pool.install.os_image,
@@ -251,13 +313,18 @@ impl RequestPower {
                 off_ms: 0,
                 former: node.map(|node| node.id.clone()),
                 disks: node.map(|node| node.install.disks.clone()).unwrap_or_default(),
+                drain: self.drain.clone(),
+                has_passed_canary: false,
             }),
         }
     }
 
     /// Describes the request for the audit log.
     pub(crate) fn describe(&self, cluster: &str) -> Message {
-        let waiver = self.trusts_boot_network.then(msg::boot_network_trusted);
+        let waiver = msg::concat(
+            &self.trusts_boot_network.then(msg::boot_network_trusted),
+            &self.allows_quorum_loss.then(msg::quorum_loss_allowed),
+        );
         msg::power_request(&self.action.to_string(), &Message::list(&self.names), &cluster, &waiver)
     }
 }

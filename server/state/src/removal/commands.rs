@@ -226,12 +226,15 @@ impl StartRemoval {
         let reason = Message::user_reason_or(&self.reason, msg::removed_by_user());
         let mut clusters = BTreeSet::new();
         for id in &self.nodes {
+            let is_reinstall = state.nodes.get(id).is_some_and(|node| state.is_being_reinstalled(node));
             let Some(node) = state.nodes.get_mut(id).filter(|_| plan.members.contains(id)) else {
+                state.give_up_place(id);
                 remove(state, id, reason.clone());
                 continue;
             };
             clusters.extend(node.placement().map(|place| place.cluster.clone()));
             self.start(node, reason.clone(), replacement.clone(), context.now_ms);
+            node.maintenance.removal.iter_mut().for_each(|removal| removal.is_reinstall = is_reinstall);
             state.node_event(true, Reason::MaintenanceRequested, msg::removal_requested(&reason), id);
             state.refresh_node(id);
         }
@@ -259,6 +262,7 @@ impl StartRemoval {
                 drain: DrainOptions::default(),
                 now: false,
                 member_requested_ms: 0,
+                is_reinstall: false,
                 replacement: None,
             })
         });

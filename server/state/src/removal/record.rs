@@ -26,6 +26,9 @@ pub struct Removal {
     /// When the removal of the node's etcd member was last scheduled, in Unix milliseconds. 0 if it
     /// never was.
     pub member_requested_ms: u64,
+    /// Whether the machine is then installed again, so that its name keeps its place in the pool's budget.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub is_reinstall: bool,
     /// The machine that joins in the node's place, if any.
     pub replacement: Option<Replacement>,
 }

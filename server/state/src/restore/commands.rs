@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use muster_cluster::restore::RestoreTarget;
 use serde::{Deserialize, Serialize};
 
-use super::RestoreAction;
+use super::{RestoreAction, keys::NewKeys};
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Refusal, State,
     command::{ApproveNode, RetryNode},
@@ -42,6 +42,9 @@ pub struct RestoreCluster {
     pub machines: Vec<RestoreMachine>,
     /// The names of the old control planes that the user has confirmed to be powered off.
     pub powered_off: BTreeSet<NodeName>,
+    /// The keys that replace the cluster's, if the user has confirmed the restore in spite of stale keys.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub new_keys: Option<NewKeys>,
 }
 
 /// A control-plane node, or a pending machine that the restore approves as one.
@@ -58,6 +61,7 @@ pub struct RestoreMachine {
 
 impl RestoreCluster {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
+        self.check_keys(state)?;
         let mut next = self.applied_to(state, context)?;
         next.request_restore_operation(&self.cluster, state);
         *state = next;
@@ -72,14 +76,17 @@ impl RestoreCluster {
         self.applied_to(state, Context { now_ms: state.now_ms, room: limits::STATE_BYTES_MAX })
     }
 
+    /// Describes the request for the audit log.
+    pub(crate) fn describe(&self, cluster: &dyn crate::message::ToMessage) -> Message {
+        let restore = msg::restore_from_snapshot(&self.snapshot, cluster);
+        if self.new_keys.is_some() { msg::with_new_keys(&restore) } else { restore }
+    }
+
     /// Applies the command to a copy of the state. An approval can be checked only after the node
     /// that it replaces is removed, and a rejected command must change nothing.
     fn applied_to(&self, state: &State, context: Context) -> Result<State, Refusal> {
         let cluster = state.cluster(&self.cluster)?;
         let snapshot = self.check_snapshot(state, cluster)?;
-        if let Some(problem) = state.why_keys_are_stale(cluster) {
-            return Err(Refusal::Etcd(problem));
-        }
         let running = cluster.restore.as_ref().filter(|running| self.continues(state, cluster, running));
         if running.is_some_and(|running| running.stage == RestoreStage::Rejoin) {
             return Ok(state.clone());
@@ -116,6 +123,7 @@ impl RestoreCluster {
         let (stage, node) = (restore.stage, restore.node.clone());
         next.clusters.entry(cluster.id.clone()).and_modify(|cluster| cluster.restore = Some(restore));
         if running.is_none() {
+            self.prepare_keys(state, &mut next);
             next.enter_restore_stage(&cluster.id, RestoreStage::Prepare, Message::default());
         } else if stage > RestoreStage::Prepare {
             next.mark_superseded(&cluster.id);
@@ -229,6 +237,7 @@ impl RestoreCluster {
             && running.target.snapshot == self.snapshot
             && self.machines.first().is_none_or(|machine| machine.node == running.node)
             && is_target_usable
+            && !(self.new_keys.is_some() && running.has_staged_old_keys())
             && (running.stage < RestoreStage::Rejoin || cluster.is_connected())
     }
 
@@ -273,6 +282,8 @@ impl RestoreCluster {
             powered_off_names: unfinished.map(|last| last.powered_off_names.clone()).unwrap_or_default(),
             problem: Message::default(),
             holds_joins: false,
+            unused_keys: None,
+            keys: unfinished.map(|last| last.keys.clone()).unwrap_or_default(),
         }
     }
 }

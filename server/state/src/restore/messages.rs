@@ -39,6 +39,7 @@ messages! {
     restore_waits_for_api() = "waiting for Muster to connect to the restored API server";
     restore_deleting_node(name) = "deleting the stale Node {name}";
     restore_restarting_kubelet(name) = "restarting the kubelet of {name}, which joined after the snapshot";
+    restore_checking_keys() = "checking that joining control planes get every encryption key that the data needs";
     restore_joining(nodes) = "control planes are joining: {nodes}";
     restore_node_not_joined(name, why) = "control plane {name} has not joined: {why}";
     restore_node_not_ready(name, why) = "control plane {name} is not Ready: {why}";
@@ -48,6 +49,13 @@ messages! {
         "the restored control plane has manual changes or keys that a joining one would lack, so it could reject tokens, \
          fail to decrypt Secrets or exceed its etcd quota. Add the changes to the cluster file and apply it, or accept \
          the difference; then run `muster cluster resume {cluster}`";
+    restore_with_stale_keys(claimed, lock) = "{claimed}. To keep the nodes' keys, restore a newer backup of the fleet first. {lock}";
+    restore_needs_new_keys(cluster) =
+        "a control plane has reported the keys of a later CA rotation, so the restore must replace all keys: run `muster \
+         cluster restore {cluster}` again, and confirm its plan";
+    restore_keys_incomplete(keys) = "must be exactly those that Muster can rotate: {keys}";
+    restore_replaced_keys(keys) = "the restored cluster gets new keys, because Muster's were stale: {keys}";
+    with_new_keys(restore) = "{restore}, with new keys";
     restore_without_snapshot() = "no new etcd snapshot could be taken";
     restore_started(number) = "a restore from etcd snapshot {number} has started";
     restore_stage_stop(number) = "etcd snapshot {number} is verified; the old control planes are being stopped";

@@ -1,12 +1,12 @@
 //! The progress of a cluster's restore from an etcd snapshot. Times are in Unix milliseconds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::restore::RestoreTarget;
+use muster_cluster::{ca_rotation::SigningKey, configuration::encryption::Key, restore::RestoreTarget};
 use serde::{Deserialize, Serialize};
 use strum::Display;
 
-use crate::{NodeId, NodeName, message::Message};
+use crate::{NodeId, NodeName, ca_rotation::record::KeyPair, message::Message};
 
 /// A cluster's running restore, or else its last one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +35,35 @@ pub struct Restore {
     /// restored one has keys or flags that they would not get.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub holds_joins: bool,
+    /// The encryption keys of the restored control plane that a joining one would not get, and that no stored
+    /// object needs. `None` until etcd has been scanned, and empty if one of the keys is needed.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub unused_keys: Option<Vec<Key>>,
+    /// The signing keys of the restored cluster.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub keys: RestoreKeys,
+}
+
+/// The signing keys that a restore gives its cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RestoreKeys {
+    /// The cluster keeps the keys in its record.
+    #[default]
+    Kept,
+    /// These keys replace the stale ones when [`RestoreStage::Start`] begins.
+    Pending(PendingKeys),
+    /// The cluster's record has the new keys.
+    Replaced,
+}
+
+/// The keys that a restore has yet to put in place of the cluster's stale ones.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PendingKeys {
+    /// A new version of each key that Muster can rotate.
+    pub pairs: BTreeMap<SigningKey, KeyPair>,
+    /// The pins of the CAs that the old control planes have and the records lack. They are retired too.
+    pub lost_pins: Vec<String>,
 }
 
 /// The stages of a restore, in order.

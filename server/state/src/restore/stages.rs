@@ -55,6 +55,10 @@ impl State {
         // The count of earlier failures sets the backoff.
         let failures = self.nodes.get(node).and_then(|node| restore.job(node, kind)).map_or(0, |job| job.failures);
         let input = JobInput::Task(JobArgument::Restore(restore.target));
+        // The agent may be one attempt ahead, to repeat the results of a join that this restore makes obsolete.
+        if let Some(node) = self.nodes.get_mut(node) {
+            node.attempt = node.attempt.max(node.facts.join_attempt.into());
+        }
         if let Ok(permit) = self.permit(node, kind, &[Override::Restore]) {
             self.add_job(permit, |job| Job { input, failures, ..job });
         }
@@ -108,10 +112,14 @@ impl State {
                 self.pause(id, PauseReason::Restoring);
             }
             RestoreStage::Stop => self.supersede_control_planes(id),
-            RestoreStage::Start => self.revert_cluster_records(id),
+            RestoreStage::Start => {
+                self.replace_stale_keys(id);
+                self.revert_cluster_records(id);
+            }
             RestoreStage::Rejoin => self.reconcile_nodes(id),
             RestoreStage::Done => {}
             RestoreStage::Aborted => {
+                self.restore_mut(id).into_iter().for_each(Restore::discard_pending_keys);
                 self.drop_tasks(id, |job, _| matches!(job.kind, JobKind::PrepareRestore | JobKind::StopControlPlane));
                 self.discard_staged_data(id);
             }
@@ -148,6 +156,7 @@ impl State {
         });
         let joining = old.iter().filter(|node| self.nodes.get(node).is_some_and(|node| !node.has_joined()));
         joining.cloned().collect::<Vec<NodeId>>().iter().for_each(|node| self.forget_join(node));
+        self.release_control_plane_places(id);
         let Some(cluster) = self.clusters.get_mut(id) else { return };
         if let Some(rollout) = cluster.maintenance.running_mut() {
             (rollout.ended_ms, rollout.cancelled) = (now_ms, true);
@@ -177,7 +186,7 @@ impl State {
     }
 
     /// Resets the node's record to that of an approved machine that has not begun to join.
-    pub(super) fn forget_join(&mut self, id: &NodeId) {
+    pub(crate) fn forget_join(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get_mut(id) else { return };
         node.steps.clear();
         (node.failure, node.failures, node.observation, node.api) = (None, 0, None, None);
@@ -235,7 +244,9 @@ impl State {
     fn reconcile_nodes(&mut self, id: &ClusterId) {
         let Some(cluster) = self.clusters.get(id) else { return };
         let taken_ms = cluster.restored_snapshot().map_or(0, |snapshot| snapshot.taken_ms);
-        let has_own_keys = cluster.restored_snapshot().is_some_and(|snapshot| !snapshot.content.stale_pki.is_empty());
+        let mut own_keys = cluster.restored_snapshot().into_iter().flat_map(|snapshot| &snapshot.content.stale_pki);
+        // The target has replaced the snapshot's copies of rotated keys.
+        let has_own_keys = own_keys.any(|file| cluster.pki.rotated.iter().all(|key| key.public_file() != file));
         let drift = cluster.restore.iter().filter_map(|it| self.nodes.get(&it.node)).flat_map(Node::local_changes);
         let has_own_flags = drift
             .into_iter()
@@ -250,6 +261,9 @@ impl State {
             let has_joined_since = node.steps.iter().any(|step| step.kind.ends_join() && step.finished_ms >= taken_ms);
             // The job of a node whose key is unverified, as after a fleet restore, waits for its approval.
             let is_able = node.has_joined() && node.locked.is_none();
+            // Such a kubelet cannot register yet, and is restarted when it gets its certificate.
+            let is_able =
+                is_able && !(cluster.has_keys_from_restore() && cluster.lacks_keys(node, JobKind::UpdateKubeletPki));
             has_joined_since && is_able && !node.is_control_plane() && node.job_kinds.contains(JobKind::RestartKubelet)
         };
         for node in self.nodes_of(id).filter(is_unknown).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {

@@ -1,11 +1,12 @@
 //! State machine commands for users.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use muster_cluster::names::check_user_name;
 use serde::{Deserialize, Serialize};
 
 use super::grants::Grant;
+use super::settings::{Owner, SettingId};
 use crate::{
     ClusterId, Digest, Reason, Refusal, State, TokenId,
     command::RevokeToken,
@@ -194,15 +195,24 @@ impl RenewUser {
 pub struct RevokeUser {
     /// The user's name.
     pub name: String,
-    /// If set, also revokes the users, tokens and join commands that the revoked user created (see
-    /// [`State::grants_of`]). The value is the name of the requesting user, who is exempt.
+    /// If set, also revokes the users, tokens and join commands that the revoked user created, and
+    /// disables its issuers and rules (see [`State::grants_of`]). The value is the name of the requesting user, who is exempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_all_but: Option<String>,
 }
 
+/// What a [`RevokeUser`] ends.
+#[derive(Default)]
+struct Revoked {
+    users: BTreeSet<String>,
+    tokens: BTreeSet<TokenId>,
+    /// The settings to disable, by the name of their issuer.
+    issuers: BTreeMap<String, BTreeSet<SettingId>>,
+}
+
 impl RevokeUser {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let (users, tokens) = self.revoked_by_command(state);
+        let Revoked { users, tokens, issuers } = self.revoked_by_command(state);
         let name = self.name;
         if !state.users.contains_key(&name) {
             return Err(Refusal::not_found("user", name));
@@ -212,31 +222,46 @@ impl RevokeUser {
             return Err(Refusal::invalid("user", problem));
         }
         users.iter().for_each(|name| state.revoke_user(name, context));
+        issuers.iter().for_each(|(issuer, settings)| state.disable_rules(issuer, settings, &name, context));
         // Every token exists, so this cannot be refused.
         tokens.into_iter().try_for_each(|id| RevokeToken { id }.apply(state, context))
     }
 
-    /// Returns the users and tokens that the command revokes.
-    fn revoked_by_command(&self, state: &State) -> (BTreeSet<String>, BTreeSet<TokenId>) {
-        let mut users: BTreeSet<String> = state.same_principal(&self.name).into_iter().map(str::to_owned).collect();
-        let mut tokens = BTreeSet::new();
-        for (grant, _) in self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms)) {
+    fn revoked_by_command(&self, state: &State) -> Revoked {
+        let users = state.same_principal(&self.name).into_iter().map(str::to_owned).collect();
+        let mut revoked = Revoked { users, ..Revoked::default() };
+        let grants = self.with_all_but.iter().flat_map(|asker| state.grants_of(&self.name, asker, state.now_ms));
+        for (grant, _) in grants.filter(|(grant, _)| grant.is_revocable()) {
             match grant {
-                Grant::User(name) => users.extend([name]),
-                Grant::Token(id) | Grant::ServerToken(id) | Grant::JoinLine(id) => tokens.extend([id]),
-                // A server may be needed for the quorum, and a backup cannot be revoked.
-                Grant::Server(_) | Grant::Backups(_) => {}
+                Grant::User(name) => revoked.users.extend([name]),
+                Grant::Token(id) | Grant::ServerToken(id) | Grant::JoinLine(id) => revoked.tokens.extend([id]),
+                Grant::Setting { owner: Owner::Issuer(name), id, .. } => {
+                    revoked.issuers.entry(name).or_default().extend([id])
+                }
+                Grant::Setting { .. }
+                | Grant::Server(_)
+                | Grant::Backups(_)
+                | Grant::Tokens(_)
+                | Grant::ClusterKeys(_) => {}
             }
         }
-        (users, tokens)
+        revoked
+    }
+
+    /// Checks whether the command disables a rule of the issuer through which `user` has signed in, which
+    /// signs `user` out.
+    pub fn signs_out(&self, state: &State, user: &str) -> bool {
+        let identity = state.users.get(user).and_then(User::oidc_identity);
+        identity.is_some_and(|it| self.revoked_by_command(state).issuers.contains_key(&it.issuer))
     }
 
     /// Describes what the command revokes, for the audit log.
     pub(crate) fn describe(&self, state: &State) -> Message {
-        let (users, tokens) = self.revoked_by_command(state);
-        let others = users.iter().filter(|name| **name != self.name);
-        let users = [&self.name].into_iter().chain(others).map(|name| msg::user(&name));
-        Message::list(users.chain(tokens.iter().map(|id| msg::token(&id))))
+        let Revoked { users, tokens, issuers } = self.revoked_by_command(state);
+        let others = users.iter().filter(|name| **name != self.name).map(|name| msg::user(name));
+        let issuers = issuers.keys().map(|name| msg::rules_of_issuer(name));
+        let all = [msg::user(&self.name)].into_iter().chain(issuers).chain(others);
+        Message::list(all.chain(tokens.iter().map(|id| msg::token(id))))
     }
 }
 
@@ -271,6 +296,7 @@ impl State {
         user.revoked_ms = Some(context.now_ms);
         let text = msg::user_revoked(&name, &user.key);
         self.event(true, Reason::UserRevoked, text, None, None);
+        self.request_backup();
         self.changes.push(Change::Fleet);
     }
 }

@@ -52,11 +52,16 @@ impl State {
             let Some(User { made, .. }) = self.users.remove(&name) else { continue };
             // The lifetime of a join command starts only when its cluster exists.
             made.tokens.iter().for_each(|id| self.revoke_bootstrap_token(id));
-            // Whoever added the user remains accountable for its servers and backups.
-            for user in self.users.values_mut() {
+            // Whoever added the user remains accountable for its servers, backups and settings.
+            let mut heir = None;
+            for (adder, user) in &mut self.users {
                 if user.made.users.remove(&name) {
                     user.made.extend(made.clone());
+                    heir = Some(adder.clone());
                 }
+            }
+            if let Some(heir) = heir {
+                self.replace_author(&name, &heir);
             }
             self.changes.push(Change::UserGone(name));
         }

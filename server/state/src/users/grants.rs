@@ -1,14 +1,19 @@
-//! Tracks the credentials and accounts that each user has created, which stay valid after the user
-//! is revoked. They are recorded as commands are applied, and queried when a user is revoked.
+//! Tracks the credentials, accounts and settings that each user has created, which stay valid after the
+//! user is revoked. They are recorded as commands are applied, and listed when a user is revoked or the
+//! fleet's CAs are replaced.
+
+mod commands;
 
 use std::collections::BTreeSet;
 
+use super::settings::{Author, Owner, SettingId, SettingKind, Settings};
 use crate::{
-    ClusterId, Command, NodeTokens, Request, State, TokenId,
+    ClusterId, Command, Request, State, TokenId,
+    message::{Message, ToMessage as _},
     record::{BootstrapToken, BootstrapTokenState, IssuedCredentials, TokenStatus},
 };
 
-/// A credential or account that a user created and that is still valid.
+/// A credential, account or setting that is still valid.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grant {
     /// The name of a user account that was added by another user and is not revoked.
@@ -24,35 +29,104 @@ pub enum Grant {
     Server(u64),
     /// The number of backups that the user took. Each contains all keys that existed at the time.
     Backups(u64),
+    /// A setting that gives access, or a secret that its author knows.
+    Setting {
+        /// The record that has the setting.
+        owner: Owner,
+        /// The setting.
+        id: SettingId,
+        /// The setting's value and place, for display.
+        description: String,
+    },
+    /// The number of valid tokens of all kinds. Only the list of the whole fleet has it.
+    Tokens(usize),
+    /// The name of a cluster whose CA keys the servers hold. Only the list of the whole fleet has it.
+    ClusterKeys(String),
 }
 
-/// Returns the user who issued a command, and what the command creates if it succeeds.
-#[expect(clippy::wildcard_enum_match_arm, reason = "most commands grant nothing; the audit log lists every command")]
-pub(crate) fn created_by_command(request: Option<&Request>, command: &Command) -> Option<(String, IssuedCredentials)> {
-    let token = |id: &TokenId| IssuedCredentials { tokens: [id.clone()].into(), ..IssuedCredentials::default() };
-    let tokens = |all: &NodeTokens| IssuedCredentials {
-        tokens: all.tokens.iter().map(|it| it.id.clone()).collect(),
-        ..IssuedCredentials::default()
-    };
-    let server = |id: u64| IssuedCredentials { servers: [id].into(), ..IssuedCredentials::default() };
-    let (caller, made) = match command {
-        Command::CreateEnrolmentToken(it) => (&request?.caller, token(&it.id)),
-        Command::RenewEnrolmentToken(it) => (&request?.caller, token(&it.id)),
-        Command::CreateServerToken(it) => (&request?.caller, token(&it.id)),
-        Command::CreateCluster(it) => (&request?.caller, tokens(&it.tokens)),
-        Command::UpdateCluster(it) => (&request?.caller, tokens(&it.tokens)),
-        Command::ApproveServer(it) => (&request?.caller, server(it.server)),
-        Command::PromoteServer(it) => (&request?.caller, server(it.server)),
-        Command::AddUser(it) => {
-            (&request?.caller, IssuedCredentials { users: [it.name.clone()].into(), ..IssuedCredentials::default() })
+impl Grant {
+    /// Checks whether the grant can be revoked together with its creator.
+    pub const fn is_revocable(&self) -> bool {
+        match self {
+            Self::User(_) | Self::Token(_) | Self::ServerToken(_) | Self::JoinLine(_) => true,
+            // Any other setting needs a rollout, or a new secret.
+            Self::Setting { id, .. } => matches!(id.kind, SettingKind::Issuer | SettingKind::IssuerRule),
+            // A server may be needed for the quorum, and a backup cannot be revoked.
+            Self::Server(_) | Self::Backups(_) | Self::Tokens(_) | Self::ClusterKeys(_) => false,
         }
-        Command::ReleaseJoinCommand(it) => (&it.caller, token(&it.token)),
-        Command::ReleaseBackup(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
-        // An exported etcd snapshot contains one cluster's keys, so it counts as a backup.
-        Command::ReleaseSnapshot(it) => (&it.caller, IssuedCredentials { backups: 1, ..IssuedCredentials::default() }),
-        _ => return None,
-    };
-    Some((user_of(caller)?.to_owned(), made))
+    }
+}
+
+/// A command that lets a user create access that outlasts the user.
+pub(crate) trait GrantsAccess {
+    /// Returns what the command creates if it succeeds.
+    fn granted(&self) -> Granted;
+}
+
+/// What a command creates.
+#[derive(Default)]
+pub(crate) struct Granted {
+    /// The SPIFFE ID of the user, for a command that has no [`Request`].
+    caller: Option<String>,
+    credentials: IssuedCredentials,
+    /// The records whose settings the command may change.
+    owners: Vec<Owner>,
+}
+
+/// What a command is about to grant, and the settings before it.
+pub(crate) struct Granting {
+    caller: Option<String>,
+    credentials: IssuedCredentials,
+    before: Vec<(Owner, Settings)>,
+}
+
+/// A user, and those who have their access from that user, directly or not.
+struct Lineage<'a> {
+    state: &'a State,
+    /// The user who requested the list. The search does not descend into this user.
+    asker: Author,
+    /// The user's own sign-ins, and the users that anyone in the lineage has added.
+    users: BTreeSet<&'a str>,
+    /// The issuers of which someone in the lineage has set the URL, the CA or a rule.
+    issuers: BTreeSet<&'a str>,
+    root: Author,
+}
+
+impl<'a> Lineage<'a> {
+    fn of(state: &'a State, name: &'a str, asker: &str) -> Self {
+        let (asker, root) = (state.author(asker), state.author(name));
+        let mut lineage = Self { state, asker, root, users: BTreeSet::new(), issuers: BTreeSet::new() };
+        let mut open = state.same_principal(name);
+        while !open.is_empty() {
+            while let Some(user) = open.pop() {
+                if lineage.users.insert(user) {
+                    open.extend(lineage.added_by(user));
+                }
+            }
+            for issuer in state.issuers.keys() {
+                let is_theirs = state.authors_of_issuer(issuer).any(|author| lineage.includes(author));
+                if is_theirs && lineage.issuers.insert(issuer) {
+                    let sign_ins = state.users.iter().filter(|(_, user)| user.sign_in.is_some());
+                    open.extend(
+                        sign_ins.map(|(name, _)| name.as_str()).filter(|name| lineage.includes(&state.author(name))),
+                    );
+                }
+            }
+        }
+        lineage
+    }
+
+    fn added_by(&self, user: &str) -> Vec<&'a str> {
+        let added = self.state.users.get(user).into_iter().flat_map(|user| &user.made.users);
+        added.map(String::as_str).filter(|added| *added != self.asker.user).collect()
+    }
+
+    fn includes(&self, author: &Author) -> bool {
+        let has_signed_in = author.identity.as_ref().is_some_and(|it| self.issuers.contains(it.issuer.as_str()));
+        self.users.contains(author.user.as_str())
+            || author.is_same_as(&self.root)
+            || (has_signed_in && !author.is_same_as(&self.asker))
+    }
 }
 
 /// Returns the user name in a caller's SPIFFE ID.
@@ -61,14 +135,28 @@ pub(super) fn user_of(caller: &str) -> Option<&str> {
 }
 
 impl State {
-    pub(crate) fn record_grants(&mut self, user: &str, mut new: IssuedCredentials) {
-        // Of the tokens that come with a cluster file, only the needed ones were stored.
-        new.tokens.retain(|id| self.is_token_id_taken(id));
-        let Some(made) = self.users.get_mut(user).map(|user| &mut user.made) else { return };
-        made.extend(new);
+    /// Notes what `command` would grant. Call it before the command is applied.
+    pub(crate) fn prepare_grants(&self, request: Option<&Request>, command: &Command) -> Option<Granting> {
+        let Granted { caller, credentials, owners } = command.granted()?;
+        let before = owners.into_iter().map(|owner| (owner.clone(), self.settings_of(&owner))).collect();
+        Some(Granting { caller: caller.or_else(|| request.map(|it| it.caller.clone())), credentials, before })
     }
 
-    /// Removes tokens and servers that no longer exist from their creators' records.
+    /// Records what a command has granted, and by whom.
+    pub(crate) fn record_grants(&mut self, Granting { caller, mut credentials, before }: Granting) {
+        let user = caller.as_deref().and_then(user_of);
+        let by: Message = caller.as_deref().unwrap_or("muster").to_message();
+        for (owner, settings) in &before {
+            self.record_settings(owner, settings, user, &by);
+        }
+        // Of the tokens that come with a cluster file, only the needed ones were stored.
+        credentials.tokens.retain(|id| self.is_token_id_taken(id));
+        if let Some(user) = user.and_then(|name| self.users.get_mut(name)) {
+            user.made.extend(credentials);
+        }
+    }
+
+    /// Forgets who created the tokens, servers and settings that no longer exist.
     pub(crate) fn prune_grants(&mut self) {
         let mut users = std::mem::take(&mut self.users);
         for user in users.values_mut() {
@@ -76,28 +164,77 @@ impl State {
             user.made.servers.retain(|id| self.servers.contains_key(id));
         }
         self.users = users;
+        self.prune_authors();
     }
 
-    /// Returns the valid credentials and accounts that user `name` created, directly or through
-    /// users that `name` added. Each is paired with its creator. The search does not descend into
-    /// the user `asker`, who requested the list.
+    /// Returns what user `name` has created and is still valid, each with its creator. It includes the
+    /// grants of the users that `name` added, and of those who signed in through an issuer that `name`
+    /// changed. The search does not descend into the user `asker`, who requested the list.
     pub fn grants_of(&self, name: &str, asker: &str, now_ms: u64) -> Vec<(Grant, String)> {
-        let (mut open, mut found) = (self.same_principal(name), Vec::new());
-        let mut seen: BTreeSet<&str> = open.iter().copied().chain([asker]).collect();
-        while let Some(maker) = open.pop() {
-            let Some(made) = self.users.get(maker).map(|user| &user.made) else { continue };
-            let added: Vec<&str> = made.users.iter().map(String::as_str).filter(|name| seen.insert(name)).collect();
-            open.extend(&added);
-            let commands = |name: &&str| self.users.get(*name).is_some_and(|it| it.revoked_ms.is_none());
-            let is_member = |id: &u64| self.servers.get(id).is_some_and(|server| server.approval_status.is_member());
-            let grants = (added.into_iter().filter(commands).map(|name| Grant::User(name.to_owned())))
+        let (lineage, mut found) = (Lineage::of(self, name, asker), Vec::new());
+        for maker in &lineage.users {
+            let Some(made) = self.users.get(*maker).map(|user| &user.made) else { continue };
+            let added = lineage.added_by(maker).into_iter().filter(|added| *added != name && self.is_active(added));
+            let grants = (added.map(|name| Grant::User(name.to_owned())))
                 .chain(made.tokens.iter().filter_map(|id| self.grant_of_token(id, now_ms)))
-                .chain(made.servers.iter().copied().filter(is_member).map(Grant::Server))
+                .chain(made.servers.iter().copied().filter(|id| self.is_member(*id)).map(Grant::Server))
                 .chain((made.backups > 0).then_some(Grant::Backups(made.backups)));
-            found.extend(grants.map(|grant| (grant, maker.to_owned())));
+            found.extend(grants.map(|grant| (grant, (*maker).to_owned())));
+        }
+        for (grant, authors) in self.setting_grants() {
+            found.extend(authors.iter().filter(|it| lineage.includes(it)).map(|it| (grant.clone(), it.name())));
         }
         found.sort();
         found
+    }
+
+    /// Returns all access and all secrets that new CAs of the fleet leave valid, each with its creator.
+    /// The creator is empty if it is unknown. A voter can name any creator, so nothing depends on it.
+    pub fn all_grants(&self, now_ms: u64) -> Vec<(Grant, String)> {
+        // A sign-in cannot renew its certificate, so it ends with the old CAs.
+        let users = self.users.iter().filter(|(name, user)| user.sign_in.is_none() && self.is_active(name));
+        let servers = self.servers.keys().copied().filter(|id| self.is_member(*id));
+        let mut unclaimed: BTreeSet<Grant> =
+            users.map(|(name, _)| Grant::User(name.clone())).chain(servers.map(Grant::Server)).collect();
+        let (all, mut found) = (unclaimed.clone(), Vec::new());
+        for (maker, user) in &self.users {
+            let made = user.made.users.iter().cloned().map(Grant::User);
+            for grant in made.chain(user.made.servers.iter().copied().map(Grant::Server)).filter(|it| all.contains(it))
+            {
+                unclaimed.remove(&grant);
+                found.push((grant, maker.clone()));
+            }
+        }
+        let tokens = self.enrolment_tokens.keys().chain(self.server_tokens.keys()).chain(self.bootstrap_tokens.keys());
+        let tokens = tokens.filter(|id| self.grant_of_token(id, now_ms).is_some()).count();
+        unclaimed.extend((tokens > 0).then_some(Grant::Tokens(tokens)));
+        let with_keys = self.clusters.values().filter(|cluster| !cluster.keys.is_empty());
+        unclaimed.extend(with_keys.map(|cluster| Grant::ClusterKeys(cluster.spec.name.clone())));
+        for (grant, authors) in self.setting_grants() {
+            found.extend(authors.iter().map(|author| (grant.clone(), author.name())));
+            unclaimed.extend(authors.is_empty().then_some(grant));
+        }
+        found.extend(unclaimed.into_iter().map(|grant| (grant, String::new())));
+        found.sort();
+        found
+    }
+
+    /// Returns every setting of the fleet with its authors.
+    fn setting_grants(&self) -> impl Iterator<Item = (Grant, &[Author])> {
+        self.owners().flat_map(move |owner| {
+            self.settings_of(&owner).into_iter().map(move |(id, setting)| {
+                let authors = self.authors_of(&owner, &id);
+                (Grant::Setting { owner: owner.clone(), id, description: setting.description.to_string() }, authors)
+            })
+        })
+    }
+
+    fn is_active(&self, user: &str) -> bool {
+        self.users.get(user).is_some_and(|user| user.revoked_ms.is_none())
+    }
+
+    fn is_member(&self, server: u64) -> bool {
+        self.servers.get(&server).is_some_and(|server| server.approval_status.is_member())
     }
 
     /// Returns the unexpired Kubernetes client certificates of user `name`, as `(user, cluster,

@@ -45,6 +45,8 @@ impl State {
             Command::RemoveNode(it) => node(&it.node),
             Command::LockNode(it) => node(&it.node),
             Command::UnlockNode(it) => node(&it.node),
+            // The command takes only a machine that claims to be this node.
+            Command::RebindNode(it) => node(&it.node),
             Command::AdoptNode(it) => node(&it.node),
             Command::ReadUnitLog(it) => node(&it.node),
             Command::WipeDisk(it) => node(&it.node),
@@ -79,9 +81,10 @@ impl State {
         if is_planted(Bug::NoScopeCheck) {
             return Ok(());
         }
-        let machine = self.nodes.get(&approval.node).filter(|it| it.placement().is_none() && !approval.alongside);
-        let mut replaced = machine.into_iter().flat_map(|machine| self.hardware_matches(&machine.facts));
-        require_hardware(replaced.all(|(_, node)| scope.includes_node(self, node)))
+        let machine = self.nodes.get(&approval.node).filter(|it| it.placement().is_none());
+        // With `alongside` too, because only a fleet administrator can tell that two clusters' machines differ.
+        let mut alike = machine.into_iter().flat_map(|machine| self.hardware_matches(&machine.facts));
+        require_hardware(alike.all(|(_, node)| scope.includes_node(self, node)))
     }
 
     /// Checks a machine that a command would approve. The approval must not clear the record of a machine

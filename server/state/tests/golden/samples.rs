@@ -20,10 +20,10 @@ use muster_state::{
     Bytes, CommandEnvelope, JobId, Reply, Request, Stamp, State,
     command::{
         ApproveNode, CancelJob, CreateFleet, DeleteCluster, DenyNode, Enrolled, EvaluatePreflight, GrantLock, Instruct,
-        IssueCertificate, JobOutcome, LockNode, MintBootstrapToken, RecordDisconnection, RecordHello, RecordLabels,
-        RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, ReleaseLock, RemoveNode,
-        RemovePendingNodes, RenewCaCertificates, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey, Report,
-        RetryNode, RevokeToken, ServerRequested, SubmitJob, Sweep, UnlockNode, UpdateCluster,
+        IssueCertificate, JobOutcome, LockNode, MintBootstrapToken, RebindNode, RecordDisconnection, RecordHello,
+        RecordLabels, RecordRollback, RecordTokenMisuse, Release, ReleaseBackup, ReleaseJoinCommand, ReleaseLock,
+        RemoveNode, RemovePendingNodes, RenewCaCertificates, RenewEnrolmentToken, RenewIdentity, ReplaceCertificateKey,
+        Report, RetryNode, RevokeToken, ServerRequested, SubmitJob, Sweep, UnlockNode, UpdateCluster,
     },
     facts::{Dropped, Finding, Preflight, Selector},
     record::{
@@ -143,8 +143,15 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ignores_other_clusters: false,
     };
     let plain_approve = ApproveNode { cluster: None, pool: None, name: None, replace: false, ..approve.clone() };
-    let renew =
-        RenewIdentity { node: node(), key, generation: 1, new_key: digest(2), csr: Bytes(vec![9]), device_key: None };
+    let renew = RenewIdentity {
+        node: node(),
+        key,
+        generation: 1,
+        new_key: digest(2),
+        csr: Bytes(vec![9]),
+        sealing_key: Bytes(vec![8]),
+        device_key: None,
+    };
     vec![
         ("Enrol", plain(enrol)),
         ("Enrol-without-token", plain(world::enrol(2, None))),
@@ -179,6 +186,7 @@ fn machines() -> Vec<(&'static str, CommandEnvelope)> {
         ),
         ("LockNode", plain(LockNode { node: node(), reason: "looked at".into() })),
         ("UnlockNode", plain(UnlockNode { node: node() })),
+        ("RebindNode", plain(RebindNode { node: node(), key: digest(2) })),
         ("RecordHello", plain(hello())),
         ("RecordHello-by-a-stream", plain(RecordHello { stream: Some(stream()), ..hello() })),
         ("RecordHello-that-confirms", plain(RecordHello { key: Some(key), ..hello() })),
@@ -305,6 +313,7 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
         ("RecordNodeDeletion", Reply::RecordNodeDeletion(())),
         ("LockNode", Reply::LockNode(())),
         ("UnlockNode", Reply::UnlockNode(())),
+        ("RebindNode", Reply::RebindNode(())),
         ("RecordHello", Reply::RecordHello(())),
         ("RecordDisconnection", Reply::RecordDisconnection(())),
         ("EvaluatePreflight", Reply::EvaluatePreflight(())),
@@ -371,11 +380,18 @@ pub(crate) fn rich() -> State {
         generation: 1,
         new_key: digest(201),
         csr: Bytes(vec![7]),
+        sealing_key: Bytes(vec![201]),
         device_key: None,
     };
     world.done(renews.clone());
     world.done(world.confirmation(&"01node".into(), digest(201)));
-    world.done(RenewIdentity { key: digest(201), generation: 2, new_key: digest(202), ..renews });
+    world.done(RenewIdentity {
+        key: digest(201),
+        generation: 2,
+        new_key: digest(202),
+        sealing_key: Bytes(vec![202]),
+        ..renews
+    });
     world.done(LockNode { node: "05node".into(), reason: "looked at".into() });
     let duplicate = muster_state::command::Enrol { facts: world::facts(1), ..world::enrol(9, None) };
     world.done(duplicate);

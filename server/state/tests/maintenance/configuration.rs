@@ -297,3 +297,26 @@ fn move_can_be_withdrawn_once_its_job_has_failed_which_ends_the_rollout() {
     assert_eq!((fleet.reason().as_str(), fleet.step(&id(4))), ("Applied", None));
     assert_eq!(fleet.world.node(&id(4)).placement().unwrap().pool, "workers");
 }
+
+#[test]
+fn join_that_exceeds_the_etcd_quota_starts_again_after_the_rollout_that_raises_it() {
+    use muster_cluster::condition::{ClusterCondition::EtcdSpaceAvailable, ConditionStatus::False};
+    use muster_state::{command::Sweep, etcd::JOIN_QUOTA_TOO_SMALL};
+
+    let mut fleet = configured();
+    let fourth = fleet.world.control_plane(7, "cp4");
+    fleet.world.advance_to(&fourth, JobKind::JoinPrepare);
+    fleet.world.done(crate::conditions::observed(EtcdSpaceAvailable, False, JOIN_QUOTA_TOO_SMALL, &[]));
+    fleet.world.done(Sweep {});
+    assert!(!fleet.world.node(&fourth).has_stopped(), "a running step is not interrupted");
+    fleet.world.report(&fourth, done(None));
+    fleet.roll_out(&[with_verbosity(2)]);
+    fleet.world.done(Sweep {});
+    fleet.run();
+    assert_eq!(fleet.published(), 2, "{:?}", fleet.waits());
+
+    fleet.world.done(healthy());
+    fleet.world.settle();
+    let node = fleet.world.node(&fourth);
+    assert_eq!((node.attempt, node.phase), (2, Phase::Ready));
+}

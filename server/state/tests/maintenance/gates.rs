@@ -66,7 +66,7 @@ fn health_check_after_a_reboot_covers_only_daemon_set_pods_that_were_ready_befor
     fleet.run();
     fleet.world.now_ms += 60_000;
     let check = fleet.sync().sync.verify.remove(0);
-    assert_eq!((check.daemons, check.has_rebooted), (vec![pod("ns/a", "2", true)], true));
+    assert_eq!((check.daemons, check.has_rebooted), (Some(vec![pod("ns/a", "2", true)]), true));
 }
 
 #[test]

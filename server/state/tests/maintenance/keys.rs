@@ -1,7 +1,8 @@
 //! Tests of the check that precedes each change of a control plane's encryption keys.
 
 use muster_cluster::configuration::encryption::{Key, KeyFingerprint};
-use muster_state::command::{KeyCheck, RecordKeyCheck};
+use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
+use muster_state::command::{AcceptEtcdData, KeyCheck, RecordKeyCheck};
 
 use super::configuration::{configured, with_verbosity};
 use super::*;
@@ -63,4 +64,29 @@ fn key_in_use_stops_the_rollout_but_a_failed_scan_is_retried() {
     assert_eq!((fleet.reason().as_str(), fleet.jobs(UpdateControlPlane)), ("RolloutStopped", vec![]));
     fleet.world.done(ask(NodeAction::Retry, &id(1)));
     assert_eq!(fleet.waits(), [Wait::KeyCheck(0)]);
+}
+
+#[test]
+fn job_that_ran_without_a_valid_check_is_repeated_after_a_new_one() {
+    let wait: fn(&mut Fleet) = |fleet| fleet.world.now_ms += CLEARED_KEYS_VALID_MS;
+    let accept_other_data: fn(&mut Fleet) = |fleet| {
+        fleet.world.now_ms += 1_000;
+        fleet.world.done(AcceptEtcdData { cluster: "c1".into() });
+    };
+    let cases = [
+        (wait, 0, Wait::KeyCheck(0)),
+        (accept_other_data, 0, Wait::KeyCheck(0)),
+        // This run began in time, so its failure has another cause.
+        (wait, CLEARED_KEYS_VALID_MS, Wait::Failed(0)),
+    ];
+    for (delay, elapsed_ms, expected) in cases {
+        let mut fleet = changing_keys();
+        fleet.world.done(check(&fleet, 1, KeyCheck::Cleared(vec![key("one")])));
+        fleet.advance();
+        let job = fleet.world.node(&id(1)).maintenance_job().unwrap().id.clone();
+        delay(&mut fleet);
+        fleet.world.done(Report { elapsed_ms, ..Report::new(id(1), job, failed("refused")) });
+        fleet.run();
+        assert_eq!((fleet.waits(), fleet.jobs(UpdateControlPlane)), (vec![expected], vec![]));
+    }
 }

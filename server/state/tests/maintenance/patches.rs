@@ -1,7 +1,7 @@
 //! Tests of OS updates.
 
 use muster_cluster::{
-    enums::OsUpdates,
+    enums::{OsUpdates, SoftwareSource},
     maintenance::{
         patch::{Patch, PatchResult},
         upgrade::NamedFile,
@@ -175,4 +175,33 @@ fn patch_that_has_waited_for_an_upgrade_does_not_install_the_runtime_of_the_form
     let argument = fleet.world.state.patch_download_argument(fleet.world.node(&id(5)), &job);
     let target = argument.update_target().unwrap();
     assert!(target.files.is_empty() && target.patch.as_ref().unwrap().packages == [LIBC], "{target:?}");
+}
+
+#[test]
+fn replaced_bundle_is_installed_only_with_os_updates_or_on_request() {
+    let with_replaced_bundle = || {
+        let mut fleet = Fleet::new();
+        fleet.world.done(crate::artifacts::add(crate::artifacts::bundle(OLD)));
+        fleet.configure(|spec| spec.pools[1].install.software = Some(SoftwareSource::Bundle));
+        fleet.send_hello(&id(4), OLD, |hello| {
+            (hello.facts.architecture, hello.preflight.runtime_files) = ("x86_64".into(), vec!["f".repeat(64)]);
+        });
+        fleet
+    };
+    let first_download = |fleet: &mut Fleet| {
+        let (job, patch) = fleet.downloads().into_iter().find(|(job, _)| job.node == id(4))?;
+        let argument = fleet.world.state.patch_download_argument(fleet.world.node(&id(4)), &job);
+        Some((patch.updates, argument.update_target()?.files.len()))
+    };
+    let mut fleet = with_replaced_bundle();
+    fleet.run();
+    assert!(fleet.world.state.operations.values().flatten().all(|it| it.kind != Kind::Patch));
+    assert!(fleet.world.state.nodes_with_outdated_runtime(fleet.cluster()).map(|node| &node.id).eq([&id(4)]));
+    fleet.world.done(ask(NodeAction::PatchRuntime, &id(4)));
+    assert_eq!(first_download(&mut fleet), Some((OsUpdates::None, 2)));
+
+    let mut fleet = with_replaced_bundle();
+    fleet.configure(|spec| spec.pools[1].os_updates = OsUpdates::Security);
+    fleet.advance();
+    assert_eq!(first_download(&mut fleet), Some((OsUpdates::Security, 2)));
 }

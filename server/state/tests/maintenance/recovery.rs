@@ -110,9 +110,11 @@ fn control_plane_reboots_without_a_drain_while_the_api_is_down_if_etcd_keeps_quo
         fleet
     };
     let mut fleet = degraded();
-    assert!(argument(&mut fleet, reboot()).unwrap_err().contains("--force"));
+    assert!(argument(&mut fleet, reboot()).unwrap_err().contains("--allow-quorum-loss"));
     let drain = DrainOptions { force: Some(true), ..DrainOptions::default() };
-    assert_eq!(argument(&mut fleet, MaintainNodes { drain, ..reboot() }).unwrap(), UndrainedReboot::Force);
+    assert!(argument(&mut fleet, MaintainNodes { drain, ..reboot() }).unwrap_err().contains("--allow-quorum-loss"));
+    let allowed = MaintainNodes { allows_quorum_loss: true, ..reboot() };
+    assert_eq!(argument(&mut fleet, allowed).unwrap(), UndrainedReboot::Force);
 
     let mut fleet = degraded();
     stop(&mut fleet, &[1], &["etcd", "kube-apiserver"]);
@@ -126,4 +128,46 @@ fn control_plane_is_not_rebooted_without_a_drain_if_only_the_leader_cannot_reach
     fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(1)) });
     fleet.advance();
     assert_eq!(open_jobs(&fleet), []);
+}
+
+fn with_changed_data() -> Fleet {
+    let mut fleet = configured();
+    let members = ["cp1", "cp2", "cp3"].map(|name| world::driver::member(name, false));
+    fleet.world.done(world::driver::observe_etcd(&fleet.world.state, &"c1".into(), members.into()));
+    for data in [("uid", "e1", 1_000), ("new", "e1", 381)] {
+        fleet.world.done(crate::etcd_data::probe(&fleet.world, data));
+    }
+    fleet
+}
+
+#[test]
+fn only_a_control_plane_is_rebooted_while_etcd_holds_other_data_and_no_node_is_drained() {
+    let mut fleet = with_changed_data();
+    fleet.world.done(MaintainNodes { now: true, ..ask(NodeAction::Reboot, &id(4)) });
+    fleet.world.done(ask(NodeAction::Reboot, &id(1)));
+    fleet.advance();
+    let [job] = &open_jobs(&fleet)[..] else { panic!("{:?}", fleet.waits()) };
+    assert!(job.node == id(1) && matches!(job.argument(), JobArgument::Reboot { undrained: Some(_), .. }), "{job:?}");
+    fleet.run();
+    assert_eq!(crate::operations::outcome(&fleet.world, muster_state::operation::Kind::Reboot), "Succeeded");
+    assert_eq!((fleet.jobs(Reboot), fleet.step(&id(4)), fleet.due().0), (vec![id(1)], None, false));
+
+    fleet.world.done(muster_state::command::AcceptEtcdData { cluster: "c1".into() });
+    fleet.run();
+    assert_eq!((fleet.jobs(Reboot), fleet.step(&id(1))), (vec![id(1), id(4)], None));
+}
+
+#[test]
+fn control_plane_is_repaired_while_etcd_holds_other_data_unless_a_user_has_paused_the_cluster() {
+    for (is_paused, repaired) in [(false, vec![id(2)]), (true, vec![])] {
+        let mut fleet = with_changed_data();
+        stop(&mut fleet, &[2], &["kube-apiserver"]);
+        if is_paused {
+            fleet.world.done(steer(MaintenanceAction::Pause));
+        }
+        let options = RolloutOptions { overwrite_drift: true, ..RolloutOptions::default() };
+        fleet.world.done(StartRollout { options, ..upgrade(&[]) });
+        fleet.run();
+        assert_eq!((fleet.done.len(), fleet.jobs(RepairControlPlane)), (repaired.len(), repaired));
+    }
 }

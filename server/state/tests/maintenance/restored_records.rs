@@ -1,10 +1,10 @@
 //! Tests of maintenance with records that are older than the cluster.
 
 use muster_state::{
-    Digest,
-    command::RecordBackupSchedule,
+    Command, Digest,
+    command::{LockNode, RecordBackupSchedule, RemoveNode, RevokeToken, RevokeUser},
     maintenance::record::{CordonCheck, Restored},
-    record::BackupSchedule,
+    record::{BackupSchedule, UserRole},
 };
 
 use super::configuration::{configured, with_max_pods, with_verbosity};
@@ -95,4 +95,31 @@ fn rollout_requests_a_backup_when_it_completes_fails_or_is_cancelled() {
     assert_eq!(fleet.world.state.backups.requested, 2);
     fleet.world.done(steer(MaintenanceAction::CancelRollout));
     assert_eq!(fleet.world.state.backups.requested, 3);
+}
+
+#[test]
+fn withdrawal_of_access_requests_a_backup_unless_the_machine_had_none() {
+    let mut fleet = configured();
+    fleet.world.done(world::record_server(1));
+    let schedule = Some(BackupSchedule { settings: Digest([1; 32]), interval_ms: 3_600_000 });
+    fleet.world.done(RecordBackupSchedule { server: 1, schedule });
+    fleet.world.done(crate::users::add("root", 70, UserRole::Admin));
+    fleet.world.done(crate::users::add("ann", 71, UserRole::Viewer));
+    let (token, _) = fleet.world.token("spare1", "workers", None, 1);
+    let pending = fleet.world.pending(30);
+    let lock = |node| Command::from(LockNode { node, reason: String::new() });
+    let remove = |node| Command::from(RemoveNode { node, reason: String::new(), force: false });
+    for (command, backups) in [
+        (lock(id(4)), 1),
+        (lock(id(4)), 0),
+        (remove(id(5)), 1),
+        (RevokeToken { id: token }.into(), 1),
+        (RevokeUser { name: "ann".into(), with_all_but: None }.into(), 1),
+        (lock(pending.clone()), 0),
+        (remove(pending), 0),
+    ] {
+        let before = fleet.world.state.backups.requested;
+        fleet.world.done(command.clone());
+        assert_eq!(fleet.world.state.backups.requested - before, backups, "{command:?}");
+    }
 }

@@ -1,7 +1,8 @@
 //! Tests of the findings of joined nodes, and of the tasks that fix them.
 
-use muster_cluster::facts::{Finding, KUBELET_CERTIFICATE};
-use muster_state::command::{IssueKubeletCertificate, LockNode};
+use muster_cluster::facts::{FOREIGN_CA, Finding, KUBELET_CERTIFICATE};
+use muster_state::command::{IssueKubeletCertificate, LockNode, ObserveNodes};
+use muster_state::record::ApiNode;
 
 use super::*;
 
@@ -63,6 +64,27 @@ fn repair_that_was_interrupted_after_the_signature_is_repeated_although_the_find
     assert!(fleet.issue(4));
     fleet.end(&retry, done(None));
     assert_eq!(fleet.repair(), None);
+}
+
+#[test]
+fn foreign_certificate_is_repaired_only_if_the_node_is_not_ready_and_trusts_the_cluster() {
+    let cases = [
+        ("sha256:00", true, None),
+        ("sha256:00", false, Some(KUBELET_CERTIFICATE)),
+        ("sha256:other", false, Some(FOREIGN_CA)),
+    ];
+    for (pin, ready, expected) in cases {
+        let mut fleet = Fleet::new();
+        fleet.send_hello(&id(4), OLD, |RecordHello { preflight, .. }| {
+            (preflight.joined, preflight.has_foreign_kubelet_certificate) = (true, true);
+            preflight.ca_pins = vec![pin.into()];
+        });
+        let seen = ApiNode { uid: "uid".into(), ready, message: String::new(), kubelet_version: OLD.into() };
+        let name = fleet.world.node(&id(4)).placement().unwrap().name.clone();
+        fleet.world.done(ObserveNodes { cluster: "c1".into(), nodes: [(name, Some(seen))].into() });
+        assert_eq!(fleet.failing_checks(4), Vec::from_iter(expected));
+        assert_eq!(fleet.repair().is_some(), expected == Some(KUBELET_CERTIFICATE));
+    }
 }
 
 #[test]

@@ -135,6 +135,16 @@ fn full_disk_is_not_hidden_behind_the_failures_on_its_node() {
 }
 
 #[test]
+fn open_removal_of_an_encryption_key_is_a_notice() {
+    use muster_proto::admin::v1::ClusterMaintenance;
+    let mut fleet = mk_fleet(1, &[]);
+    let key_removal = "cp1 may remove the key old".to_owned();
+    fleet.cluster.maintenance = Some(ClusterMaintenance { key_removal, ..ClusterMaintenance::default() });
+    let problem = fleet.only();
+    assert!(problem.severity() == Severity::Notice && format!("{problem:?}").contains("the key old"), "{problem:#?}");
+}
+
+#[test]
 fn changed_etcd_data_its_pause_and_its_effects_are_reported_as_one_problem() {
     use muster_proto::admin::v1::{ClusterMaintenance, SafetyPause};
     let mut fleet = mk_fleet(1, &[failed("EtcdDataIntact", "OtherData", &[]), failed("DNSReady", "NoEndpoints", &[])]);
@@ -229,6 +239,8 @@ fn drift_is_reported_as_a_problem_but_a_running_rollout_is_not() {
     for (status, reason, seconds, expected) in [
         (False, "RollingOut", 3600, None),
         (False, "RolloutCancelled", 0, Some(Severity::Broken)),
+        (False, "RolloutDeferred", 3_600, Some(Severity::Notice)),
+        (False, "RolloutBlocked", 0, Some(Severity::Broken)),
         (False, "NodesLeftBehind", 0, Some(Severity::Broken)),
         (False, "NodesOutdated", 299, Some(Severity::Notice)),
         (False, "NodesOutdated", 300, Some(Severity::Broken)),

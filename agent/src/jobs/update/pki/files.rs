@@ -173,4 +173,16 @@ impl<'a> DesiredPki<'a> {
         change.write_files(host)?;
         record(host, self.update.revisions)
     }
+
+    /// Completes the files of a control plane that joins during a rotation, once kubeadm has written them. Its
+    /// kubelet gets its CAs from `cluster-info`, which may be older, so that catches up like a worker's.
+    pub(crate) fn complete_join(&self, host: &dyn Host) -> Result<(), JobResult> {
+        if !host.exists(&CONTROLLER_MANAGER.manifest()) {
+            return Ok(());
+        }
+        let mut change = Change::keeping_baseline(host, Scope::ControlPlane);
+        self.plan_control_plane(host, &mut change)?;
+        change.write_files(host)?;
+        record(host, Revisions { kubelet: 0, ..self.update.revisions })
+    }
 }

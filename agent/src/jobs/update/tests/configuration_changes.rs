@@ -5,6 +5,7 @@ use muster_cluster::configuration::encryption::Key;
 use muster_cluster::configuration::{
     APPLIED_PATH, CHANGE_PATH, ConfigurationChange, DEFAULT_PATCHES, NodeConfiguration, POOL_PATCH, Part,
 };
+use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -348,6 +349,11 @@ async fn update_removes_only_the_encryption_keys_that_its_job_lists_as_cleared()
         assert_eq!(host.world().file(KEYS), mk_keys(&["b", "a", "identity"]));
         removal.cleared_keys.push(cleared);
     }
+    host.world().slow = Some(("phase", Duration::from_millis(CLEARED_KEYS_VALID_MS / 2)));
+    let late = removal.run(&host, UpdateControlPlane).await.unwrap_err();
+    assert!(late.message.contains("has expired"), "{late:?}");
+    assert_eq!(host.world().file(KEYS), mk_keys(&["b", "a", "identity"]));
+    host.world().slow = None;
     removal.run(&host, UpdateControlPlane).await.unwrap();
     assert_eq!(host.world().file(KEYS), mk_keys(&["b"]));
 }

@@ -106,7 +106,7 @@ async fn repair_restarts_a_running_etcd_member_that_the_quorum_needs_only_if_for
     host.world().lacks_quorum = true;
     host.world().api_ready_at = Some(tokio::time::Instant::now() + std::time::Duration::from_secs(3600));
     let failure = generation.run(&host, RepairControlPlane).await.unwrap_err();
-    assert!(failure.message.contains("--force") && take_signals(&host).is_empty(), "{failure:?}");
+    assert!(failure.message.contains("--allow-quorum-loss") && take_signals(&host).is_empty(), "{failure:?}");
 
     Generation { force: true, ..generation }.run(&host, RepairControlPlane).await.unwrap();
     assert_eq!(host.world().file(&ETCD.manifest()), before);

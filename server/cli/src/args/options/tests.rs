@@ -44,7 +44,7 @@ fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
         node deny, node describe, node drain, node import, node list, node lock, node patch, node reboot, node remove, \
         node replace, node restart-kubelet, node retry, node skip, node uncordon, node unlock, node wipe-disk, \
         node bmc bind, node bmc import, node bmc unbind, node power status, node power on, node power off, \
-        node power cycle, node provision, node reinstall, node fence, node unfence, \
+        node power cycle, node provision, node reinstall, node release, node fence, node unfence, \
         agent upgrade, lock release, lock list, token create, token list, wait";
     check("--cluster other", true, selecting);
 }

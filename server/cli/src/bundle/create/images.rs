@@ -13,10 +13,7 @@ use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use super::{Args, cache, failed, releases};
-use crate::cluster::{
-    addons::{self, Addons},
-    gitops::Input,
-};
+use crate::cluster::{addons::Addons, gitops::Input};
 use crate::command::pin::read_file;
 use crate::console::{Console, plain};
 use crate::exit::{Exit, Failure};
@@ -76,8 +73,8 @@ pub(super) fn read_inputs(args: &Args, console: &mut Console) -> Result<(Cluster
         let input = Input::read(path, &args.dirs, true, console)?;
         (spec, parsed) = (input.spec, input.addons.unwrap_or_default().parsed);
     }
-    for manifest in addons::of_manifests(&args.manifest) {
-        parsed.extend(Addons::read(Path::new(""), &[manifest], "", console)?.parsed);
+    for manifest in &args.manifest {
+        parsed.extend(Addons::of_manifests(std::slice::from_ref(manifest), console)?.parsed);
     }
     for path in &args.image_list {
         let text = muster_common::text::read(&read_file(path, LIST_BYTES_MAX, console)?).to_string();

@@ -274,7 +274,7 @@ pub(super) async fn start_patch(
     let request = query.plan(&it.view()).ok_or_else(no_cluster).and_then(|plan| {
         start.check(&plan.digest)?;
         let (nodes, action) = (plan.nodes.iter().map(|node| node.id.clone()).collect(), plan.action.into());
-        Ok(MaintainNodesRequest { request_id: request_id(), nodes, action, drain: None, now: false })
+        Ok(MaintainNodesRequest { request_id: request_id(), nodes, action, ..MaintainNodesRequest::default() })
     });
     let request = match request {
         Ok(request) => request,

@@ -1,7 +1,7 @@
 //! The sign-in buttons, and the redirects to and from an issuer.
 
 use axum::extract::{Path, Query, State};
-use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use http::{Extensions, HeaderMap, StatusCode, header};
 use maud::{Markup, html};
 
@@ -18,7 +18,7 @@ const COOKIE: &str = "__Host-muster-sign-in";
 pub(super) fn buttons(authenticator: &impl Authenticator) -> Markup {
     html! {
         @for issuer in authenticator.single_sign_on().map(SingleSignOn::issuers).unwrap_or_default() {
-            p { a.button.main href={ "/sign-in/" (issuer) } { "Sign in with " (issuer) } }
+            form method="post" action={ "/sign-in/" (issuer) } { button.main { "Sign in with " (issuer) } }
         }
     }
 }
@@ -29,6 +29,7 @@ fn set_cookie(value: &str, seconds: u64) -> AppendHeaders<[(header::HeaderName, 
     AppendHeaders([(header::SET_COOKIE, cookie)])
 }
 
+/// Starts a sign-in. It takes a POST, which other sites cannot make a browser send with this origin.
 pub(super) async fn start<G: Authenticator>(
     State(authenticator): State<G>,
     Path(issuer): Path<String>,
@@ -41,7 +42,11 @@ pub(super) async fn start<G: Authenticator>(
     };
     let cookie = set_cookie(&format!("{issuer}:{}", verifier.0), TIMEOUT.as_secs());
     match service.start(issuer, &verifier, &request).await {
-        Ok(url) => (cookie, Redirect::to(&url)).into_response(),
+        Ok(url) => {
+            // The content security policy forbids redirecting a form to another origin.
+            let page = bare("Muster", &html! { h1 { "Muster" } p { a.button.main href=(url) { "Continue" } } });
+            (cookie, [(header::REFRESH, format!("0; url={url}"))], page).into_response()
+        }
         Err(why) => refused(&authenticator, &why),
     }
 }

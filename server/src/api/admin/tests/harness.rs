@@ -138,7 +138,7 @@ pub(super) fn apply(request_id: &str, spec: ClusterSpec, dry_run: bool) -> Apply
 }
 
 pub(super) fn node_request(request_id: &str, node: &str) -> NodeRequest {
-    NodeRequest { request_id: request_id.into(), node: node.into(), reason: "a test".into(), force: false }
+    NodeRequest { request_id: request_id.into(), node: node.into(), reason: "a test".into(), ..NodeRequest::default() }
 }
 
 /// Builds a request that approves the node `seen`, using the details from an earlier listing.

@@ -20,6 +20,11 @@ use crate::{
     store::ProposeError,
 };
 
+/// The note for a cluster file that is stored without a rollout.
+pub(super) const DEFERRED: &str = "no rollout starts now, because the API is unavailable or the cluster is being \
+    restored. A restore's machines get these host settings, and the other nodes get them when the cluster is back. If \
+    the file has other changes too, apply it again then";
+
 /// Extracts a Kubernetes upgrade from `spec`: returns the releases to upgrade through, and resets
 /// the version in `spec` to the cluster's current one. Returns no releases unless `spec` requests a
 /// newer version than the API servers run.

@@ -13,7 +13,9 @@ mod invariants;
 mod leader;
 mod pairs;
 mod power;
+mod printed;
 mod recovery;
+mod restore;
 mod rules;
 mod user;
 
@@ -71,6 +73,10 @@ struct Model {
     accepted: ClusterFile,
     backup: Option<(State, ClusterFile)>,
     batches: Batches,
+    /// The number of ticks that a boot takes, beyond a reboot's job.
+    boot_ticks: u8,
+    /// The number of ticks for which the leader receives no observation that it has not asked for.
+    observation_lag: u8,
     memory: Memory,
     history: Vec<Op>,
     /// Why Muster last refused a user's request.
@@ -96,6 +102,8 @@ impl Model {
             accepted: ClusterFile::default(),
             backup: None,
             batches: Batches::default(),
+            boot_ticks: 0,
+            observation_lag: 0,
             memory: Memory::default(),
             history: Vec::new(),
             last_refusal: String::new(),
@@ -194,6 +202,8 @@ impl Model {
             return;
         }
         self.world.now_ms += TICK_MS;
+        self.observation_lag = self.observation_lag.saturating_sub(1);
+        (0..MACHINES).for_each(|at| self.continue_boot(at));
         for machine in &mut self.machines {
             machine.downtime = machine.downtime.saturating_sub(1);
             machine.task.iter_mut().for_each(|task| task.ticks_left = task.ticks_left.saturating_sub(1));
@@ -215,7 +225,9 @@ impl Model {
             let before = (self.world.state.last_event, self.world.state.last_job);
             self.tick();
             visit(self);
-            idle = if before == (self.world.state.last_event, self.world.state.last_job) { idle + 1 } else { 0 };
+            let is_quiet = before == (self.world.state.last_event, self.world.state.last_job)
+                && self.machines.iter().all(|it| it.booting == 0);
+            idle = if is_quiet { idle + 1 } else { 0 };
             if idle == 8 {
                 return;
             }
@@ -665,6 +677,133 @@ fn workers_that_are_down_after_failed_reboots_do_not_block_each_others_kubelet_r
     assert_eq!(open.filter(|it| it.kind.job().is_some()).count(), 0, "{}", model.describe());
 }
 
+#[test]
+fn nodes_are_reinstalled_and_power_cycled_one_at_a_time_although_boots_are_slow() {
+    for action in [PowerAction::Reinstall, PowerAction::Cycle] {
+        for first in [0, WORKER] {
+            let mut model = Model::after(&[Op::SlowBoots, Op::PowerAll(first, action, Urgency::Normal)]);
+            let mut fewest = usize::MAX;
+            for _ in 0..3 {
+                model.settle_with(|model| fewest = fewest.min(model.members().filter(|it| it.is_ready()).count()));
+            }
+            model.assert_no_violation();
+            let rebooted = model.members().filter(|it| it.boots > 0).count();
+            assert_eq!((fewest, rebooted), (5, 3), "{}", model.describe());
+            model.recover().assert_no_violation();
+        }
+    }
+}
+
+#[test]
+fn reinstall_into_another_pool_keeps_its_place_in_the_former_one() {
+    let reinstall = Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal);
+    run(&[Op::Move(WORKER), Op::Cancel, Op::Settle, Op::SlowBoots, reinstall, Op::Settle]);
+}
+
+#[test]
+fn reinstalled_node_needs_room_in_the_budget_for_its_next_drain() {
+    let reinstall = [Op::Snapshot, Op::RelaxLimits, Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal)];
+    let mut model = Model::after(&reinstall);
+    let is_installed = |model: &Model, at: usize| model.machines[at].boots > 0 && model.machines[at].is_ready();
+    assert!((0..200).any(|_| {
+        model.tick();
+        is_installed(&model, WORKER + 1)
+    }));
+    let drains = [WORKER + 1, WORKER + 2].map(|at| Op::Drain(at, Urgency::Normal));
+    model.run_ops(&[&[Op::Inject(WORKER, Fault::PoweredOff)], &drains[..], &[Op::Settle]].concat());
+    model.recover().assert_no_violation();
+}
+
+#[test]
+fn node_that_is_being_removed_is_not_reinstalled() {
+    let reinstall = Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal);
+    let model = run(&[Op::Remove(WORKER + 1, Urgency::Normal), reinstall, Op::Settle]);
+    assert!(model.last_refusal.contains("muster node provision w1"), "{}", model.describe());
+}
+
+#[test]
+fn urgent_reinstall_still_has_a_canary() {
+    run(&[Op::SlowBoots, Op::RelaxLimits, Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Now), Op::Settle]);
+    let reinstall = |at| Op::Power(at, PowerAction::Reinstall, Urgency::Now);
+    run(&[Op::SlowBoots, reinstall(0), reinstall(1), Op::Settle]);
+}
+
+#[test]
+fn failed_reinstall_spares_its_pool_and_keeps_its_place_until_a_user_releases_it() {
+    let reinstall =
+        [Op::Inject(WORKER, Fault::NoNetworkBoot), Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal)];
+    let mut model = Model::after(&[&reinstall[..], &[Op::Settle, Op::Reboot(WORKER + 1, Urgency::Normal)]].concat());
+    model.world.now_ms += muster_state::power::BOOT_TIMEOUT_MS;
+    model.run_op(Op::Settle);
+    model.assert_no_violation();
+    assert_eq!(model.members().filter(|it| it.boots == 0 && it.is_ready()).count(), 5, "{}", model.describe());
+    assert!(model.printed().contains("muster node release w0"), "{}", model.printed());
+    let model = model.recover();
+    model.assert_no_violation();
+    assert_eq!((model.machines[WORKER + 1].boots, model.machines[WORKER + 2].boots), (1, 0), "{}", model.describe());
+}
+
+#[test]
+fn power_is_not_cut_once_its_reason_has_passed() {
+    let power = |action| Op::Power(WORKER, action, Urgency::Normal);
+    let recovers = |action| [Op::Inject(WORKER, Fault::NotReady), power(action), Op::Tick(2), Op::Heal, Op::Tick(2)];
+    for held in
+        [&recovers(PowerAction::Fence)[..], &recovers(PowerAction::Off), &[power(PowerAction::Off), Op::Tick(80)]]
+    {
+        let model = run(&[&[Op::Pause], held, &[Op::Resume, Op::Settle]].concat());
+        assert!(!model.machines[WORKER].is_off(), "{}", model.describe());
+    }
+    let dead = [Op::Pause, Op::Inject(WORKER, Fault::PoweredOff), power(PowerAction::Fence), Op::Tick(80)];
+    let model = Model::after(&[&dead[..], &[Op::Resume, Op::Settle]].concat());
+    assert!(model.world.state.is_node_fenced(model.node(WORKER).unwrap()), "{}", model.describe());
+}
+
+#[test]
+fn fence_fails_if_its_node_has_failed_and_recovered_while_the_api_was_down() {
+    let restore = [Op::Snapshot, Op::RestoreCluster(0), Op::Tick(3), Op::Inject(WORKER, Fault::NotReady)];
+    let fence = [Op::Power(WORKER, PowerAction::Fence, Urgency::Normal), Op::Heal, Op::Settle];
+    let model = run(&[&restore[..], &fence].concat());
+    assert!(!model.machines[WORKER].is_off(), "{}", model.describe());
+}
+
+#[test]
+fn power_cut_asks_etcd_although_the_leader_has_not_noticed_a_failed_member() {
+    let cycle = Op::Power(0, PowerAction::Cycle, Urgency::Normal);
+    let model = run(&[cycle, Op::DelayObservations, Op::Inject(1, Fault::PoweredOff), Op::Tick(3)]);
+    assert!(model.has_quorum(), "{}", model.describe());
+    let model = run(&[Op::Remove(2, Urgency::Normal), Op::Settle, cycle, Op::Settle]);
+    assert!(model.last_refusal.contains("--allow-quorum-loss"), "{}", model.describe());
+}
+
+#[test]
+fn repair_of_a_node_does_not_wait_for_the_drain_that_needs_it() {
+    let drain = [Op::Inject(WORKER, Fault::NeedsNextNode), Op::Reboot(WORKER, Urgency::Normal), Op::Tick(2)];
+    let blocked = [Op::Inject(WORKER + 1, Fault::HungKubelet), Op::Settle];
+    for repair in [
+        Op::RestartKubelet(WORKER + 1, Urgency::Normal),
+        Op::Reboot(WORKER + 1, Urgency::Normal),
+        Op::Power(WORKER + 1, PowerAction::Cycle, Urgency::Normal),
+    ] {
+        let mut model = Model::after(&[&drain[..], &blocked].concat());
+        assert_eq!(model.work_of(WORKER), ["reboot Draining"]);
+        model.run_ops(&[repair, Op::Settle, Op::Settle]);
+        model.assert_no_violation();
+        assert_eq!(model.machines[WORKER].boots, 1, "{}", model.describe());
+    }
+}
+
+#[test]
+fn kubelet_restart_does_not_wait_for_the_health_gates_that_need_it() {
+    let mut model = Model::after(&[Op::Reboot(WORKER, Urgency::Normal)]);
+    assert!((0..100).any(|_| {
+        model.tick();
+        model.work_of(WORKER) == ["reboot Verifying"]
+    }));
+    model.run_ops(&[Op::Inject(WORKER, Fault::HungKubelet), Op::RestartKubelet(WORKER, Urgency::Normal), Op::Settle]);
+    model.assert_no_violation();
+    assert!(model.work_of(WORKER).is_empty(), "{}", model.describe());
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);
@@ -703,6 +842,7 @@ fn mixed_histories() -> impl Strategy<Value = Vec<Op>> {
         2 => Just(Op::ChangeLeader),
         2 => proptest::sample::select(&DELIVERIES[..]).prop_map(Op::Deliver),
         2 => Just(Op::Heal),
+        1 => proptest::sample::select(&[Op::SlowBoots, Op::DelayObservations][..]),
         1 => proptest::sample::select(&[Op::Resume, Op::OpenWindow, Op::Backup, Op::RestoreFleet][..]),
     ];
     let step =

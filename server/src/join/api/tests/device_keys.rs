@@ -48,10 +48,13 @@ async fn replayed_device_key_signature_is_rejected() {
 
     let (_, issued) = signing::certify(server, node.clone(), None).await.unwrap();
     let (csr, leaf) = (Bytes(next.request()), issued.chain[0].0.as_slice());
+    let sealing_key = Bytes(vec![9; 32]);
     let renew = |certificate: &[u8]| {
-        let proof = enrolment::wire::device_key_proof(sign(&key, Subject::Renewal { certificate, csr: &csr.0 }));
+        let subject = Subject::Renewal { certificate, csr: &csr.0, sealing_key: &sealing_key.0 };
+        let proof = enrolment::wire::device_key_proof(sign(&key, subject));
         let key = server.store.read(|state| state.nodes[&node].identity.key);
-        let renewal = Renewal { key, generation: 1, csr: csr.clone(), device_key: Some(proof) };
+        let renewal =
+            Renewal { key, generation: 1, csr: csr.clone(), sealing_key: sealing_key.clone(), device_key: Some(proof) };
         signing::certify(server, node.clone(), Some(renewal))
     };
     assert!(matches!(renew(b"an earlier certificate").await, Err(SignError::Statement(_))));

@@ -65,9 +65,9 @@ impl BlockReason {
     }
 
     /// Formats the reason as a message. `pod` is `namespace/name`.
-    pub(crate) fn describe(&self, pod: &str) -> String {
+    pub(crate) fn cause(&self, pod: &str) -> String {
         let namespace = pod.split('/').next().unwrap_or_default();
-        let message = match self {
+        match self {
             Self::TwoBudgets => format!(
                 "Pod {pod} cannot be evicted because it has more than one PodDisruptionBudget: keep only one \
                  (`kubectl -n {namespace} get pdb -o wide`)"
@@ -86,7 +86,12 @@ impl BlockReason {
             Self::Refused(why) => format!("failed to evict Pod {pod}: {why}"),
             Self::Terminating => format!("Pod {pod} is terminating"),
             Self::Deferred => format!("Pod {pod} will be evicted next"),
-        };
+        }
+    }
+
+    /// Formats the reason like [`Self::cause`], with the drain option that gets past it.
+    pub(crate) fn describe(&self, pod: &str) -> String {
+        let message = self.cause(pod);
         let obstacle = match self {
             Self::TwoBudgets => Obstacle::SeveralBudgets,
             Self::NoController => Obstacle::NoController,

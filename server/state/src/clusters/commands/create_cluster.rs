@@ -12,6 +12,7 @@ use crate::{
         Purpose, Role, SealedSecret,
     },
     state::{Change, Context},
+    users::settings::{Settings, check_auditable, of_cluster_file},
 };
 
 /// Creates a cluster's record, with its PKI and tokens, before any of its machines enrols.
@@ -162,6 +163,7 @@ impl CreateCluster {
     /// Call this before generating the cluster's keys.
     pub fn check(spec: &ClusterSpec, state: &State) -> Result<(), Refusal> {
         check_spec(spec)?;
+        check_auditable(&Settings::new(), &of_cluster_file(spec, [].into_iter()), limits::CLUSTER_GRANTS_MAX)?;
         if state.cluster_named(&spec.name).is_some() {
             return Err(Refusal::Exists { kind: "cluster".into(), name: spec.name.clone() });
         }

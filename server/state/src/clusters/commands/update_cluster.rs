@@ -12,6 +12,7 @@ use crate::{
     message::msg,
     record::{Cluster, ClusterSpec, Generation, Node, TokenStatus},
     state::Context,
+    users::settings::{Owner, check_auditable, of_cluster_file},
 };
 
 /// The maximum length of one changed field in an audit record, in bytes.
@@ -20,7 +21,7 @@ const AUDITED_CHANGE_BYTES_MAX: usize = 200;
 /// truncated, and a rendered message is cut off at [`limits::TEXT_MAX`].
 const AUDITED_CHANGES_BYTES_MAX: u64 = 1_800;
 /// The prefixes of the paths that decide what runs as root on a cluster's machines, in the order in
-/// which an audit record lists them. Other changes follow, so that filler cannot displace these.
+/// which an audit record lists them. Each grant of access also has a record of its own.
 const AUDITED_FIRST: [&str; 6] = [
     "spec.kubernetes.packageRepository",
     "spec.host",
@@ -47,7 +48,8 @@ pub struct UpdateCluster {
     /// the new spec. They replace any pending generations. Empty if the spec changes no setting
     /// that Muster rolls out.
     pub generations: Vec<Generation>,
-    /// The rollout to start, if the running cluster must change.
+    /// The rollout to start, if the running cluster must change. Without it, the rollout of `generations` is
+    /// deferred.
     pub rollout: Option<StartRollout>,
 }
 
@@ -104,6 +106,10 @@ impl UpdateCluster {
         self.check_spec()?;
         self.check(state)?;
         let configuration = self.preview(state)?.configuration;
+        let defers = configuration.is_deferred && !self.generations.is_empty();
+        if let Some(upgrade) = state.protected_upgrade(state.cluster(&self.id)?).filter(|_| defers) {
+            return Err(Refusal::invalid("cluster", msg::rollout_in_progress(&upgrade.target())));
+        }
         let withdrawn: Vec<NodeId> = self.withdrawn_moves(state).iter().map(|node| node.id.clone()).collect();
         let Self { id, spec, tokens, rollout, .. } = self;
         state.end_outdated_wipe_consents(&id, &spec);
@@ -124,6 +130,9 @@ impl UpdateCluster {
         }
         withdrawn.iter().for_each(|node| state.withdraw_move(&id, node));
         rollout.into_iter().for_each(|rollout| rollout.start(state, context.now_ms));
+        if defers {
+            state.defer_rollout(&id);
+        }
         state.store_node_tokens(&id, tokens, context);
         state.end_pause(&id, crate::PauseReason::Restored);
         Ok(state.cluster(&id)?.revision)
@@ -139,8 +148,28 @@ impl UpdateCluster {
             if state.changes_nothing_running(&cluster) {
                 cluster.configuration.publish(last.number);
             }
+            cluster.configuration.is_deferred = self.rollout.is_none() && !cluster.configuration.pending.is_empty();
         }
         Ok(cluster)
+    }
+
+    /// Checks whether this update must be stored without the rollout `request`, because it has host settings
+    /// that a restore may need, and no rollout can start now.
+    pub fn defers_rollout(&self, state: &State, request: &StartRollout) -> bool {
+        let Some(cluster) = state.clusters.get(&self.id).filter(|it| it.defers_rollouts()) else { return false };
+        let Ok(next) = self.preview(state).map(|it| it.configuration) else { return false };
+        let stored = &cluster.configuration;
+        let has_host_settings = stored.is_deferred || stored.desired().settings.host != next.desired().settings.host;
+        // A repair needs no API.
+        let is_repair = request.options.overwrite_drift
+            && !cluster.is_restoring()
+            && state.control_planes(&cluster.id).any(|node| node.may_need_repair(cluster));
+        has_host_settings
+            && !is_repair
+            && request.releases.is_empty()
+            && !next.pending.is_empty()
+            && !next.is_changing_endpoint()
+            && state.protected_upgrade(cluster).is_none()
     }
 
     /// Returns the nodes whose move this update withdraws from a rollout that continues.
@@ -203,6 +232,9 @@ impl UpdateCluster {
             return Err(Refusal::Changed { kind: "cluster".into(), name, now: cluster.revision });
         }
         self.check_generations(state, cluster)?;
+        let desired = self.generations.last().unwrap_or(cluster.configuration.desired());
+        let before = state.settings_of(&Owner::ClusterFile(self.id.clone()));
+        check_auditable(&before, &of_cluster_file(&self.spec, [desired].into_iter()), limits::CLUSTER_GRANTS_MAX)?;
         state.check_virtual_ip_is_free(&self.spec)?;
         check_immutable_fields(&cluster.spec, &self.spec, cluster.initialised)?;
         check_node_addresses(state, cluster, &self.spec)?;

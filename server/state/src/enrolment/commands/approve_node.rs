@@ -1,8 +1,9 @@
 use serde::{Deserialize, Serialize};
 
+pub(crate) mod rebind;
 mod resume;
 
-use crate::nodes::commands::remove;
+use crate::nodes::commands::drop_record;
 use crate::{
     ClusterId, Digest, NodeId, NodeName, Reason, Refusal, State,
     message::{Message, ToMessage, msg},
@@ -103,7 +104,8 @@ impl ApproveNode {
         self.check_replacement_is_safe(state, &replaced)?;
         replaced.iter().try_for_each(|other| check_replaceable(state, other))?;
         let records: Vec<Node> = replaced.iter().filter_map(|other| state.nodes.get(other)).cloned().collect();
-        replaced.iter().for_each(|other| remove(state, other, msg::replaced_by_new_keys()));
+        records.iter().for_each(|record| state.pass_place_to_replacement(record, &placement));
+        replaced.iter().for_each(|other| drop_record(state, other, msg::replaced_by_new_keys()));
         if let Some(former) = &former {
             resume::resume_from_backup(state, &self.node, former);
         } else {
@@ -121,6 +123,7 @@ impl ApproveNode {
     /// probe.
     fn finish(&self, state: &mut State, id: &NodeId, is_there: bool) -> Result<(), Refusal> {
         state.bind_device_key(id);
+        state.suspend_other_bindings(id);
         if is_there {
             // The agent has not connected yet, and similar pending machines must not treat the node
             // as unresponsive.

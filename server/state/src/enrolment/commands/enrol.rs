@@ -11,7 +11,7 @@ mod waiting;
 pub(crate) use queue::refresh_suggestions as correct_queue;
 pub(crate) use waiting::{is_due as is_return_due, readmit_returning_machines};
 
-use crate::nodes::commands::{lock_as_copied, record_hello::key_use::confirm_key, remove};
+use crate::nodes::commands::{drop_record, lock_as_copied, record_hello::key_use::confirm_key};
 use crate::{
     Bytes, Digest, NodeId, Phase, Reason, Refusal, State, TokenId,
     facts::Facts,
@@ -105,14 +105,11 @@ impl Enrol {
         node.check_unlocked()?;
         match &node.approval_status {
             ApprovalStatus::Denied(reason) => Err(Refusal::Denied(reason.clone())),
-            // Keys from before a re-enrolment by device key also come with a different sealing key,
-            // so check them first.
-            ApprovalStatus::Admitted(_)
-                if node.identity.device_key.is_some() && node.identity.previous.contains(&self.key) =>
-            {
+            // Earlier keys also come with a different sealing key, so check them first.
+            ApprovalStatus::Admitted(_) if node.identity.previous.contains(&self.key) => {
                 confirm_key(state, &id, &self.key).map(|()| id)
             }
-            ApprovalStatus::Admitted(_) if node.identity.sealing_key != self.sealing_key => {
+            ApprovalStatus::Admitted(_) if !node.identity.has_keys(&self.key, &self.sealing_key) => {
                 let problem = msg::sealing_key_changed();
                 Err(Refusal::invalid("sealing_key", problem))
             }
@@ -230,6 +227,7 @@ impl Enrol {
         let id = self.candidate.clone();
         state.put_node(self.record(context, approval_status, redeems));
         replaced.iter().for_each(|record| state.inherit_wipe_consent(&id, record));
+        state.suspend_other_bindings(&id);
         if !is_expected {
             warn_of_conflict(state, &id, None);
         }
@@ -250,6 +248,7 @@ impl Enrol {
             next: None,
             previous: Vec::new(),
             device_key: self.device_key.map(Into::into),
+            forced_renewal: crate::record::ForcedRenewal::default(),
         }
     }
 
@@ -270,6 +269,7 @@ impl Enrol {
             preflight_revision: 0,
             preflight_judged: 0,
             preflight_passed: false,
+            pki_reached: 0,
             boot_id: String::new(),
             instances: Instances::default(),
             agent_version: String::new(),
@@ -303,7 +303,7 @@ impl Enrol {
 /// Removes the node that the re-enrolling machine replaces, if any, and returns its record.
 fn remove_replaced_node(state: &mut State, former: Option<&NodeId>) -> Option<Node> {
     let record = state.nodes.get(former?)?.clone();
-    remove(state, &record.id, msg::replaced_after_key_loss());
+    drop_record(state, &record.id, msg::replaced_after_key_loss());
     Some(record)
 }
 

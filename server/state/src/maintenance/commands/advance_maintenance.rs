@@ -204,6 +204,9 @@ pub(super) fn enter_stage(state: &mut State, id: &ClusterId, stage: Stage) {
     if stage == Stage::Check {
         (upgrade.run, upgrade.publication) = (next_event, Publication::default());
         upgrade.old_members.clear();
+    } else {
+        // The repairs precede every stage. A later outage needs its own consent.
+        upgrade.options.allows_quorum_loss = false;
     }
     let generation = upgrade.generation();
     // Only the snapshot before the first version is from before the upgrade.
@@ -379,7 +382,7 @@ impl State {
         };
         let check = |(node, cycle): &(&Node, &Cycle)| NodeCheck {
             name: node.label(),
-            daemons: cycle.daemons.clone().unwrap_or_default(),
+            daemons: cycle.daemons.clone().or_else(|| (cycle.purpose != Purpose::Return).then(Vec::new)),
             has_rebooted: cycle.boot_id.is_some(),
             pods: cluster
                 .pool_of(node)

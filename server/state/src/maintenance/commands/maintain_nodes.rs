@@ -34,6 +34,9 @@ pub struct MaintainNodes {
     /// Whether to start immediately, even if the cluster is paused, another node has failed, or the
     /// pool's limit of unavailable nodes is reached.
     pub now: bool,
+    /// Whether a reboot without a drain may stop an etcd member that the quorum needs.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub allows_quorum_loss: bool,
 }
 
 /// A maintenance action that a user can request for a node. It is parsed from its name in the admin API.
@@ -61,6 +64,9 @@ pub enum NodeAction {
     /// Like `Patch`, but only for the packages that have a security update.
     #[strum(to_string = "security-patch", serialize = "PatchSecurity")]
     PatchSecurity,
+    /// Like `Patch`, but only for containerd and runc of the node's bundle.
+    #[strum(to_string = "runtime-patch", serialize = "PatchRuntime")]
+    PatchRuntime,
 }
 
 impl NodeAction {
@@ -71,7 +77,7 @@ impl NodeAction {
             Self::Reboot => Some(Kind::Reboot),
             Self::Uncordon => Some(Kind::Uncordon),
             Self::RestartKubelet => Some(Kind::KubeletRestart),
-            Self::Patch | Self::PatchSecurity => Some(Kind::Patch),
+            Self::Patch | Self::PatchSecurity | Self::PatchRuntime => Some(Kind::Patch),
             Self::Skip | Self::Retry => None,
         }
     }
@@ -81,6 +87,7 @@ impl NodeAction {
         match self {
             Self::Patch => Some(OsUpdates::All),
             Self::PatchSecurity => Some(OsUpdates::Security),
+            Self::PatchRuntime => Some(OsUpdates::None),
             Self::Drain | Self::Reboot | Self::Uncordon | Self::Skip | Self::Retry | Self::RestartKubelet => None,
         }
     }
@@ -121,6 +128,7 @@ impl MaintainNodes {
             clusters.insert(cluster.id.clone());
             if self.action == NodeAction::Uncordon {
                 state.cancel_removal(id);
+                state.cancel_queued_reinstall(id);
             }
             if retries {
                 state.retry_maintenance(id);
@@ -143,8 +151,8 @@ impl MaintainNodes {
         Ok(())
     }
 
-    /// Returns the request for the node `id`, if this command reboots a control plane while the API is
-    /// down.
+    /// Returns the request for the node `id`, if this command reboots a control plane that cannot be
+    /// drained.
     fn undrained_reboot(&self, state: &State, id: &NodeId) -> Option<MaintenanceRequest> {
         let node = state.nodes.get(id).filter(|_| self.action == NodeAction::Reboot)?;
         let cluster = state.clusters.get(&node.placement()?.cluster)?;
@@ -153,8 +161,9 @@ impl MaintainNodes {
             drain: self.drain.clone(),
             now: self.now,
             skips_drain: true,
+            allows_quorum_loss: self.allows_quorum_loss,
         };
-        (state.is_api_down(cluster, node) && node.maintenance.cycle.as_ref().is_none_or(Cycle::yields_to_reboot))
+        (state.cannot_be_drained(cluster, node) && node.maintenance.cycle.as_ref().is_none_or(Cycle::yields_to_reboot))
             .then(request)
     }
 
@@ -204,7 +213,7 @@ impl MaintainNodes {
                 msg::last_job_failed()
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
-            NodeAction::Patch | NodeAction::PatchSecurity => {
+            NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime => {
                 state.patch_refusal(cluster, node, self.action.updates()?)?
             }
             NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet => return None,
@@ -228,8 +237,15 @@ impl MaintainNodes {
         if now || matches!(self.action, NodeAction::Uncordon | NodeAction::Skip) {
             own.cycle.iter_mut().filter(|cycle| cycle.is_ending()).for_each(|cycle| cycle.skip_verification(now_ms));
         }
-        let request =
-            |purpose| Some(MaintenanceRequest { purpose, drain: self.drain.clone(), now, skips_drain: false });
+        let request = |purpose| {
+            Some(MaintenanceRequest {
+                purpose,
+                drain: self.drain.clone(),
+                now,
+                skips_drain: false,
+                allows_quorum_loss: false,
+            })
+        };
         match (self.action, &mut own.cycle) {
             (NodeAction::Drain, Some(cycle)) if cycle.is_active() && !cycle.is_ending() => {
                 cycle.keep_cordon(&self.drain, now_ms);
@@ -238,7 +254,10 @@ impl MaintainNodes {
                 // The drain of other work may leave Pods that this one must evict.
                 own.request = request(Purpose::Drain).filter(|_| cycle.purpose != Purpose::Drain);
             }
-            (NodeAction::RestartKubelet | NodeAction::Patch | NodeAction::PatchSecurity, _) => {}
+            (
+                NodeAction::RestartKubelet | NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime,
+                _,
+            ) => {}
             (NodeAction::Drain, _) => own.request = request(Purpose::Drain),
             (NodeAction::Reboot, Some(cycle)) if is_rebooting(cycle) => {
                 cycle.override_drain(&self.drain, Purpose::Reboot);
@@ -277,6 +296,8 @@ impl MaintainNodes {
         let fields = json!(self.drain);
         let fields = fields.as_object().filter(|fields| !fields.is_empty());
         let options = fields.map(|fields| msg::with_drain_options(&Message::list(fields.iter().map(option))));
-        msg::node_action(&self.action, &names, &more, &options, &self.now.then(msg::immediately))
+        let waivers =
+            msg::concat(&self.now.then(msg::immediately), &self.allows_quorum_loss.then(msg::quorum_loss_allowed));
+        msg::node_action(&self.action, &names, &more, &options, &waivers)
     }
 }

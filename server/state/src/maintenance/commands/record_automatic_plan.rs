@@ -5,8 +5,8 @@ use crate::{
     record::Cluster, state::Context,
 };
 
-/// Records the leader's plan to update the nodes that lack the published generation, and starts that
-/// rollout unless the plan has a blocker.
+/// Records the leader's plan to update the nodes that lack the published generation or deferred host settings,
+/// and starts that rollout unless the plan has a blocker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RecordAutomaticPlan {

@@ -121,6 +121,11 @@ impl StartRollout {
         let generations = self.generations(state, cluster);
         let Self { cluster: id, from, releases, options } = self;
         end_running_rollout(state, &id);
+        if let Some(cluster) = state.clusters.get_mut(&id) {
+            cluster.configuration.is_deferred = false;
+            // The rollout may make the API servers write with these keys.
+            cluster.restore.iter_mut().for_each(|restore| restore.unused_keys = None);
+        }
         let last_generation = generations.last().copied().unwrap_or_default();
         let text = match releases.last() {
             Some(last) => msg::upgrade_started(&claim::word(&from), &last.version),
@@ -235,6 +240,39 @@ impl Rollout {
 }
 
 impl State {
+    /// Returns the cluster's running upgrade, unless a failure or a restore has stopped it. A cluster file
+    /// must not end such an upgrade.
+    pub(crate) fn protected_upgrade<'a>(&self, cluster: &'a Cluster) -> Option<&'a Rollout> {
+        let upgrade = cluster.maintenance.running().filter(|rollout| !rollout.releases.is_empty());
+        upgrade.filter(|_| !cluster.is_restoring() && !self.has_failed_rollout(cluster))
+    }
+
+    /// Records that the cluster's new generations wait for their rollout, and cancels that of the former ones.
+    pub(crate) fn defer_rollout(&mut self, id: &ClusterId) {
+        let Some(cluster) = self.clusters.get_mut(id) else { return };
+        cluster.maintenance.automatic_blocker.clear();
+        let text = msg::rollout_deferred(&cluster.configuration.desired().number);
+        if cluster.rolling_rotation().is_none() {
+            self.cancel_rollout(id);
+        }
+        self.event(true, Reason::ClusterConfigured, text, Some(id.clone()), None);
+    }
+
+    /// Stops the cluster's running rollout, if any, in its current state.
+    pub(crate) fn cancel_rollout(&mut self, id: &ClusterId) {
+        let now_ms = self.now_ms;
+        let Some(rollout) = self.clusters.get_mut(id).and_then(|it| it.maintenance.running_mut()) else { return };
+        (rollout.ended_ms, rollout.cancelled) = (now_ms, true);
+        let text = msg::rollout_cancelled(&rollout.target());
+        for node in self.nodes_of(id).map(|node| node.id.clone()).collect::<Vec<NodeId>>() {
+            self.nodes.get_mut(&node).into_iter().for_each(|it| it.leave_upgrade(msg::cancelled(), now_ms));
+        }
+        self.request_backup();
+        self.event(true, Reason::RolloutEnded, text, Some(id.clone()), None);
+        self.record_maintenance_progress(id);
+        self.touch_cluster(id);
+    }
+
     /// Checks whether a failure has stopped the cluster's running rollout.
     pub fn has_failed_rollout(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.running().is_some_and(|rollout| {

@@ -1,4 +1,4 @@
-//! Starts patches: at a user's request, for pools with `osUpdates`, and for replaced bundles.
+//! Starts patches: at a user's request, and for pools with `osUpdates`.
 
 use std::{
     cmp::Reverse,
@@ -54,13 +54,17 @@ impl State {
         self.stored_artifact(ArtifactKind::Bundle, &report.kubelet_version, &node.facts.architecture)
     }
 
-    /// Returns when the bundle of `node` was uploaded, if it has another runtime than the node.
-    fn runtime_replaced_ms(&self, cluster: &Cluster, node: &Node) -> Option<u64> {
-        let (bundle, report) = self.runtime_bundle(cluster, node).zip(node.preflight.as_ref())?;
-        let is_bundled = |digest: &String| {
-            bundle.artifact.files.iter().any(|file| file.sha256 == *digest || file.uncompressed_sha256 == *digest)
-        };
-        (!report.runtime_files.iter().all(is_bundled)).then_some(bundle.uploaded_ms)
+    /// Returns the joined nodes whose bundle was replaced by one with another containerd or runc.
+    pub fn nodes_with_outdated_runtime<'a>(&'a self, cluster: &'a Cluster) -> impl Iterator<Item = &'a Node> {
+        self.nodes_of(&cluster.id).filter(move |node| {
+            let Some((bundle, report)) = self.runtime_bundle(cluster, node).zip(node.preflight.as_ref()) else {
+                return false;
+            };
+            let is_bundled = |digest: &String| {
+                bundle.artifact.files.iter().any(|file| file.sha256 == *digest || file.uncompressed_sha256 == *digest)
+            };
+            node.why_not_patchable().is_none() && !report.runtime_files.iter().all(is_bundled)
+        })
     }
 
     /// Records that the current command requests a patch of `nodes`.
@@ -105,17 +109,17 @@ impl State {
     /// Returns the nodes whose automatic patch must start now, each with its updates.
     pub(crate) fn due_patches(&self, cluster: &Cluster, now_ms: u64) -> BTreeMap<NodeId, OsUpdates> {
         let record = &cluster.maintenance;
-        let has_passed = |last_ms: u64| last_ms == 0 || now_ms.saturating_sub(last_ms) >= AUTOMATIC_INTERVAL_MS;
+        let is_time = record.patched_ms == 0 || now_ms.saturating_sub(record.patched_ms) >= AUTOMATIC_INTERVAL_MS;
         let due = |node: &Node| {
-            let updates = cluster.pool_of(node).filter(|_| has_passed(record.patched_ms));
-            let updates = updates.map_or(OsUpdates::None, |pool| pool.os_updates);
-            let is_new = |uploaded_ms| uploaded_ms > record.runtime_patched_ms || has_passed(record.runtime_patched_ms);
-            let is_due = updates != OsUpdates::None || self.runtime_replaced_ms(cluster, node).is_some_and(is_new);
-            (is_due && node.why_not_patchable().is_none() && self.patch_member(node).is_none())
+            let updates = cluster.pool_of(node)?.os_updates;
+            (updates != OsUpdates::None && node.why_not_patchable().is_none() && self.patch_member(node).is_none())
                 .then(|| (node.id.clone(), updates))
         };
         let mut rules = rules(Disruption::Evict, &[]);
-        if record.running().is_some() || rules.any(|rule| self.violation(rule, cluster, None, now_ms).is_some()) {
+        if !is_time
+            || record.running().is_some()
+            || rules.any(|rule| self.violation(rule, cluster, None, now_ms).is_some())
+        {
             return BTreeMap::new();
         }
         self.nodes_of(&cluster.id).filter_map(due).collect()
@@ -128,12 +132,7 @@ impl State {
         self.request_operation(Kind::Patch, id, due.keys().cloned().collect());
         let updates = |node: &NodeId| due.get(node).copied().unwrap_or_default();
         self.record_patches(&Patch { is_automatic: true, ..Patch::default() }, updates);
-        if let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) {
-            record.runtime_patched_ms = self.now_ms;
-            if due.values().any(|updates| *updates != OsUpdates::None) {
-                record.patched_ms = self.now_ms;
-            }
-        }
+        self.cluster_mut(id)?.maintenance.patched_ms = self.now_ms;
         self.event(false, Reason::MaintenanceRequested, msg::automatic_patch(&due.len()), Some(id.clone()), None);
         self.record_maintenance_progress(id);
         Ok(())

@@ -42,6 +42,9 @@ pub struct RecordHello {
     /// The ID of the agent process. Set only for the first message of a gRPC stream, and 0
     /// otherwise.
     pub instance: u64,
+    /// Whether the agent reports that another connection has replaced its previous one.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub was_taken_over: bool,
 }
 
 impl RecordHello {
@@ -50,9 +53,12 @@ impl RecordHello {
         node.check_unlocked()?;
         node.check_approved()?;
         if let Some(key) = &self.key {
-            cloned_identity::check_hardware(state, &self.node, &self.facts, self.instance)?;
+            // A copy that has renewed first could have changed the recorded hardware, to displace the real machine.
+            if !node.identity.forced_renewal.retired.contains(key) {
+                cloned_identity::check_hardware(state, &self.node, &self.facts, self.instance)?;
+            }
             key_use::confirm_key(state, &self.node, key)?;
-            cloned_identity::detect_clone(state, &self.node, &self.facts, self.instance)?;
+            cloned_identity::detect_clone(state, &self)?;
             if state.node(&self.node)?.locked.is_some() {
                 return Ok(());
             }
@@ -86,6 +92,8 @@ impl RecordHello {
             let before = node.preflight.replace(preflight);
             state.pause_on_report(&self.node, before.as_ref());
         }
+        state.adopt_join_attempt(&self.node);
+        state.note_key_revision(&self.node);
         state.note_boot_from_disk(&self.node);
         if rebooted {
             state.node_event(false, Reason::NodeRebooted, msg::node_rebooted(), &self.node);

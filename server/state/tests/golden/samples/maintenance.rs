@@ -33,7 +33,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     with_files.releases[0].files.push(NamedFile { name, url, sha256: "a".repeat(64), ..NamedFile::default() });
     let options = DrainOptions { force: Some(true), timeout: Some(Seconds(600)), ..DrainOptions::default() };
     let node = DrainedNode { name: "cp1".into(), why: "reboot".into(), options, is_first_sync: true };
-    let check = NodeCheck { name: "cp3".into(), daemons: vec![Default::default()], ..NodeCheck::default() };
+    let check = NodeCheck { name: "cp3".into(), daemons: Some(vec![Default::default()]), ..NodeCheck::default() };
     let sync = Drain {
         drain: vec![node],
         uncordon: vec!["cp2".into()],
@@ -134,6 +134,7 @@ pub(super) fn add_to(world: &mut World) {
             drain: DrainOptions::default(),
             now: false,
             skips_drain: true,
+            allows_quorum_loss: true,
         }),
         Some(last),
     );

@@ -5,7 +5,7 @@ use muster_state::{Message, Phase, Refusal, version::Version};
 use crate::world::name;
 
 /// Number of `Refusal` variants; must equal the number of arms in [`variant`].
-pub(in crate::golden) const REFUSALS: usize = 39;
+pub(in crate::golden) const REFUSALS: usize = 40;
 
 /// Returns the stored variant name. The exhaustive match forces an update when a variant is added.
 pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
@@ -22,6 +22,7 @@ pub(in crate::golden) fn variant(refusal: &Refusal) -> &'static str {
         Refusal::TokenRevoked(_) => "TokenRevoked",
         Refusal::TokenMismatch { .. } => "TokenMismatch",
         Refusal::KeyInUse { .. } => "KeyInUse",
+        Refusal::KeyCopied { .. } => "KeyCopied",
         Refusal::Denied(_) => "Denied",
         Refusal::Locked(_) => "Locked",
         Refusal::DuplicateHardware { .. } => "DuplicateHardware",
@@ -68,6 +69,7 @@ pub(in crate::golden) fn refusals() -> Vec<Refusal> {
         Refusal::TokenRevoked("t1".into()),
         Refusal::TokenMismatch { token: "t1".into(), problem: problem() },
         Refusal::KeyInUse { node: "w1".into(), differs: "UUID b, before UUID a".into() },
+        Refusal::KeyCopied { node: "w1".into() },
         Refusal::Denied("not ours".into()),
         Refusal::Locked("copied".into()),
         Refusal::DuplicateHardware { what: "UUID".into(), other: "w1".into() },

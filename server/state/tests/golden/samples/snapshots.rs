@@ -31,6 +31,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     };
     vec![
         ("RestoreCluster", plain(crate::etcd_restore::restore(&["cp2"]))),
+        ("RestoreCluster-with-new-keys", plain(crate::etcd_restore::restore_with_new_keys(&[]))),
         ("AdvanceRestore", plain(advance)),
         ("BeginSnapshot", plain(begin(2))),
         ("RecordSnapshot", plain(record(2, 1_000))),

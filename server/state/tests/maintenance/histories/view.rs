@@ -2,7 +2,7 @@
 
 use muster_state::{
     command::RemovalStep,
-    disruption::{Availability, Override, PoolUsage, Rule},
+    disruption::{Availability, Override, PoolUsage, Readiness, Rule},
     maintenance::{
         self as planner, Activity, Agent, CycleView, Etcd, Exemption, Health, PoolView, Progress, RolloutView,
         UpdateResult, View,
@@ -144,6 +144,7 @@ impl Cluster {
             domain: 0,
             agent: if it.able { Agent::Ready } else { Agent::Unable },
             availability: select(availability).next().unwrap_or_default(),
+            readiness: Readiness::Ready,
             violations: select([(is_blocked, Rule::Quorum)]).collect(),
             health: select(health).next().unwrap_or(Health::Healthy),
             exemption: select(exemption).next().unwrap_or(Exemption::None),
@@ -176,7 +177,7 @@ fn cycle(it: &Machine, purpose: Purpose, step: Step) -> CycleView {
         Purpose::Remove if it.control_plane => Some(JobKind::LeaveControlPlane),
         Purpose::Remove => Some(JobKind::Decommission),
         Purpose::Patch => Some(JobKind::Patch),
-        Purpose::Drain => None,
+        Purpose::Drain | Purpose::Return => None,
     };
     let has_job = matches!(step, Step::Drained | Step::Working);
     let awaits_etcd = has_job && it.control_plane && job != Some(JobKind::UpdateKubelet) && !it.others_answer;

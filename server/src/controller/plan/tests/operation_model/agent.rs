@@ -137,7 +137,9 @@ impl Model {
     pub(super) fn instructions(&self, at: usize) -> impl Iterator<Item = &Job> {
         self.node(at).into_iter().flat_map(move |node| {
             let step = node.current_step().filter(|step| step.is_open());
-            node.open_jobs().chain(step).filter(move |job| self.world.state.is_due(node, job))
+            let may_receive = self.world.state.why_secrets_are_withheld(node).is_none();
+            let has_input = move |job: &&Job| may_receive || !crate::join::payload::is_needed(job);
+            node.open_jobs().chain(step).filter(has_input).filter(move |job| self.world.state.is_due(node, job))
         })
     }
 
@@ -171,6 +173,7 @@ impl Model {
             self.world.attached.insert(id);
             assert!(self.propose(RecordHello { preflight, boot_id, simulated: false, ..hello }));
         }
+        self.renew_keys_if_asked(at);
         let Some(task) = self.machines[at].task.take_if(|task| task.ticks_left == 0) else { return };
         let is_installed = task.job.kind == JobKind::InstallOs && task.succeeds();
         if task.job.kind == JobKind::RenewCertificates && task.succeeds() {
@@ -242,6 +245,10 @@ impl Model {
         if impact == Impact::Restart {
             // After a reboot, the agent starts before the kubelet and etcd.
             machine.downtime = DISRUPTION_TICKS + u8::from(task.reboots());
+            machine.booting = if task.reboots() { self.boot_ticks } else { 0 };
+            if task.succeeds() {
+                machine.faults.remove(&Fault::HungKubelet);
+            }
         }
         machine.task = Some(task);
         self.report(at);
@@ -254,15 +261,18 @@ impl Model {
     }
 
     fn execute(&mut self, at: usize, job: &Job) -> Result<(), String> {
-        let Machine { disk, boots, .. } = &mut self.machines[at];
+        let Machine { disk, boots, name, .. } = &mut self.machines[at];
         match (job.kind, job.argument()) {
             (JobKind::Restore, _) => self.restore(at),
             (kind, _) if kind.is_step() => return self.join(at, kind),
             (_, JobArgument::Snapshot(snapshot)) => return self.take_snapshot(at, &snapshot.id),
             (JobKind::InstallOs, _) if disk.has_joined && Impact::of(job) != Impact::Wipe => {
-                return Err("the disk is not empty".to_owned());
+                return Err(format!(
+                    "the disk is not empty. To destroy the data, run `muster node wipe-disk {name} {DISK}`"
+                ));
             }
-            (JobKind::InstallOs | JobKind::Decommission | JobKind::StopControlPlane, _) => *disk = Disk::default(),
+            (JobKind::InstallOs | JobKind::Decommission, _) => *disk = Disk::default(),
+            (JobKind::StopControlPlane, _) => *disk = Disk { host: disk.host.clone(), ..Disk::default() },
             (JobKind::LeaveControlPlane, _) => disk.has_left = true,
             (JobKind::RenewCertificates, _) => disk.certificates = Certificates::Valid,
             (JobKind::ReconcileControlPlane, _) => disk.lacks_ca = false,
@@ -302,7 +312,7 @@ impl Model {
                 content,
                 applied,
                 host: self.machines[at].disk.host.clone(),
-                trust: Trust::of_join(self.cluster()),
+                trust: Trust::of_join(self.cluster(), &self.machines[at]),
                 ..Disk::default()
             };
         }

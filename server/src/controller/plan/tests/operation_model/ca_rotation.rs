@@ -4,7 +4,9 @@ use muster_cluster::ca_rotation::{Revisions, SigningKey};
 use muster_proto::admin::v1::RotateClusterCaRequest;
 use muster_state::{
     ca_rotation::record::{KeyPair, RotationOptions, RotationPass},
-    command::{LockNode, Publication, RotateClusterCa, RotationAction},
+    command::{LockNode, NewKeys, Publication, RenewIdentity, RotateClusterCa, RotationAction},
+    record::Identity,
+    testing::mk_hello,
 };
 
 use super::*;
@@ -46,8 +48,12 @@ impl Trust {
         Self { revisions: cluster.pki.revisions, control_plane: pins.clone(), kubelet: pins, ..Self::default() }
     }
 
-    pub(super) fn of_join(cluster: &Cluster) -> Self {
-        let revisions = if cluster.pki.rotation.is_some() { Revisions::default() } else { cluster.pki.revisions };
+    pub(super) fn of_join(cluster: &Cluster, machine: &Machine) -> Self {
+        let revisions = match cluster.pki.rotation {
+            None => cluster.pki.revisions,
+            Some(_) if machine.is_control_plane => Revisions { kubelet: 0, ..cluster.pki.revisions },
+            Some(_) => Revisions::default(),
+        };
         Self { revisions, ..Self::of(cluster) }
     }
 
@@ -59,6 +65,11 @@ impl Trust {
 
 fn can_connect(client: &[String], server: &[String]) -> bool {
     client.first().zip(server.first()).is_none_or(|(own, other)| server.contains(own) && client.contains(other))
+}
+
+fn generate(cluster: &Cluster, key: SigningKey, serial: impl std::fmt::Display) -> KeyPair {
+    let public = CaCertificate { pins: vec![format!("{key}-{serial}")], ..cluster.trusted(key).unwrap() };
+    KeyPair { public, private: sealed() }
 }
 
 pub(super) fn rotations() -> [Vec<Op>; 4] {
@@ -81,11 +92,7 @@ impl Model {
         let (serial, cluster) = (self.next_serial(), self.cluster());
         let request = RotateClusterCaRequest { mode: mode.into(), ..RotateClusterCaRequest::default() };
         let Ok(Intent { action, keys, until, .. }) = Intent::new(cluster, &request) else { return };
-        let generate = |key| {
-            let public = CaCertificate { pins: vec![format!("{key}-{serial}")], ..cluster.trusted(key).unwrap() };
-            (key, KeyPair { public, private: sealed() })
-        };
-        let keys = keys.into_iter().map(generate).collect();
+        let keys = keys.into_iter().map(|key| (key, generate(cluster, key, serial))).collect();
         let action =
             action.unwrap_or(RotationAction::Begin { keys, cross_signed: String::new(), certificate_key: sealed() });
         let names = if until.is_final() { self.stranded(until).into_names() } else { Vec::new() };
@@ -97,6 +104,26 @@ impl Model {
             memory.rotation.is_compromised |= mode == Mode::Compromised;
             memory.rotation.stranded.extend(names);
         });
+    }
+
+    pub(super) fn keys_for_restore(&mut self) -> NewKeys {
+        let (serial, cluster) = (self.next_serial(), self.cluster());
+        let pairs = cluster.rotatable_keys().into_iter().map(|key| (key, generate(cluster, key, serial))).collect();
+        NewKeys { pairs, certificate_key: sealed() }
+    }
+
+    /// Renews the agent's keys once, if Muster demands it. Its new stream then replaces the old one.
+    pub(super) fn renew_keys_if_asked(&mut self, at: usize) {
+        let is_asked = |node: &&Node| node.locked.is_none() && self.world.state.forced_renewals_left(node) > 0;
+        let Some(node) = self.node(at).filter(is_asked).cloned() else { return };
+        let bytes = format!("{:>32}", format!("renewed-{}", self.next_serial())).into_bytes();
+        let (new_key, sealing_key) = (muster_state::Digest(bytes.clone().try_into().unwrap()), Bytes(bytes));
+        let Identity { key, generation, csr, .. } = node.identity;
+        let (id, device_key) = (node.id.clone(), None);
+        assert!(self.propose(RenewIdentity { node: id, key, generation, new_key, csr, sealing_key, device_key }));
+        let (hello, preflight) = (mk_hello(&node.id, node.facts, node.attached), node.preflight.unwrap_or_default());
+        let boot_id = node.boot_id;
+        assert!(self.propose(RecordHello { key: Some(new_key), preflight, boot_id, simulated: false, ..hello }));
     }
 
     pub(super) fn update_pki(&mut self, at: usize, kind: JobKind) -> Result<(), String> {
@@ -246,7 +273,7 @@ fn snapshot_from_before_a_ca_rotation_is_restored_under_the_current_keys() {
 fn restore_during_a_rotation_returns_all_control_planes() {
     for ticks in [0, 8, 50, 120] {
         let model = run(&[Op::Snapshot, NEXT, Op::Tick(ticks), Op::RestoreCluster(0), Op::Settle]);
-        assert_eq!(model.recover().healthy_members(), 3);
+        assert!(model.cluster().pki.rotation.is_some() && model.healthy_members() == 3, "{}", model.describe());
     }
 }
 
@@ -255,11 +282,14 @@ fn fleet_backup_from_before_a_ca_rotation_is_stale() {
     let fleet = [Op::RestoreFleet, Op::Settle, Op::Resume];
     let stale = run(&[&[Op::Snapshot, Op::Backup], &ROTATE[..], &fleet].concat());
     let why = stale.world.state.why_keys_are_stale(stale.cluster()).unwrap().to_string();
-    for refused in [Op::RestoreCluster(0), NEXT] {
-        let mut model = stale.clone();
-        model.run_ops(&[refused, Op::Settle]);
-        assert!(model.last_refusal.contains(&why) && model.with_first_ca().is_empty(), "{}", model.describe());
-    }
+    let mut model = stale.clone();
+    model.run_ops(&[NEXT, Op::Settle]);
+    assert!(model.last_refusal.contains(&why) && model.with_first_ca().is_empty(), "{}", model.describe());
+
+    let mut model = stale;
+    model.run_ops(&[Op::RestoreCluster(0), Op::Settle]);
+    assert!(model.cluster().has_keys_from_restore() && model.with_first_ca().is_empty(), "{}", model.describe());
+    assert_eq!(model.recover().healthy_members(), 3);
 }
 
 #[test]
@@ -279,10 +309,11 @@ fn repeated_compromised_rotation_generates_other_keys() {
 }
 
 #[test]
-fn worker_cannot_make_the_keys_stale_while_a_control_plane_is_connected() {
+fn claim_of_a_worker_is_reported_but_blocks_nothing() {
     let mut model = Model::after(&[]);
     model.machines[WORKER].disk.trust.revisions.kubelet = u64::MAX;
     model.run_op(Op::Settle);
+    assert!(model.world.state.may_keys_be_stale(model.cluster()));
     assert!(model.world.state.why_keys_are_stale(model.cluster()).is_none());
 }
 

@@ -116,6 +116,12 @@ pub(super) enum Fault {
     NotReady,
     /// A PodDisruptionBudget protects its Pods.
     BlockedDrain,
+    /// A PodDisruptionBudget protects its Pods while the next machine is not Ready. This is no fault, and never ends.
+    NeedsNextNode,
+    /// It is not Ready until its kubelet restarts. Nobody does that by hand while Muster is asked to.
+    HungKubelet,
+    /// It cannot boot from the network.
+    NoNetworkBoot,
     /// Its next job fails and rolls back, unless that is a download or a snapshot. This ends the fault.
     FailingJob,
 }
@@ -168,6 +174,8 @@ pub(super) struct Machine {
     /// Whether it has booted from the network, so that nothing on its disk runs.
     pub(super) runs_from_memory: bool,
     pub(super) boots: u32,
+    /// The number of ticks until its firmware has started its operating system.
+    pub(super) booting: u8,
     /// The job that its agent runs.
     pub(super) task: Option<Task>,
     /// The number of ticks until the components that a job has stopped run again.
@@ -188,6 +196,7 @@ impl Machine {
             disk: Disk::default(),
             runs_from_memory: false,
             boots: 0,
+            booting: 0,
             task: None,
             downtime: 0,
             evicted: 0,
@@ -199,9 +208,15 @@ impl Machine {
         self.faults.contains(&Fault::PoweredOff)
     }
 
+    pub(super) fn lose_power(&mut self) {
+        self.faults.insert(Fault::PoweredOff);
+        self.faults.remove(&Fault::HungKubelet);
+        (self.task, self.downtime, self.booting, self.boots) = (None, 0, 0, self.boots + 1);
+    }
+
     /// Checks whether no fault keeps its agent from Muster.
     pub(super) fn is_reachable(&self) -> bool {
-        !self.is_off() && !self.faults.contains(&Fault::Disconnected)
+        !self.is_off() && self.booting == 0 && !self.faults.contains(&Fault::Disconnected)
     }
 
     pub(super) fn is_connected(&self) -> bool {
@@ -218,6 +233,7 @@ impl Machine {
         self.is_member()
             && !self.is_off()
             && self.downtime == 0
+            && self.booting == 0
             && self.disk.certificates != Certificates::Expired
             && !self.disk.trust.is_isolated
     }
@@ -225,6 +241,7 @@ impl Machine {
     pub(super) fn is_ready(&self) -> bool {
         self.is_up()
             && !self.faults.contains(&Fault::NotReady)
+            && !self.faults.contains(&Fault::HungKubelet)
             && !self.disk.kubelet_expired
             && !self.disk.trust.is_cut_off
     }

@@ -8,6 +8,7 @@ use muster_cluster::JobArgument;
 use muster_state::{
     JobId,
     maintenance::record::{Purpose, Restored, Step},
+    power::POWER_CUT_TTL_MS,
     record::{Job, RestoreStage},
 };
 
@@ -29,8 +30,15 @@ pub(super) enum Invariant {
     Window,
     /// At most `maxUnavailable` nodes of a pool are in maintenance at once.
     Concurrency,
-    /// No available worker is drained while `maxUnavailable` workers are unavailable.
+    /// No available worker is drained or loses its power while `maxUnavailable` workers are unavailable.
     Budget,
+    /// The only nodes of two pools are not drained together.
+    LastNode,
+    /// A reinstall removes no node while its pool's canary, another control plane or `maxUnavailable` workers
+    /// have not returned from theirs.
+    Reinstall,
+    /// No running machine loses its power for an old request, or for a failure from which it has recovered.
+    Reason,
     /// No node's maintenance begins while a node of another rack is in maintenance.
     Domain,
     /// Only one control plane at a time is stopped, or joins etcd.
@@ -63,6 +71,23 @@ pub(super) enum Urgency {
     Now,
 }
 
+/// The last power command that Muster has accepted for a machine.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PowerRequest {
+    pub(super) action: PowerAction,
+    pub(super) urgency: Urgency,
+    pub(super) at_ms: u64,
+    /// Whether the machine was seen not to be Ready then.
+    pub(super) had_failed: bool,
+}
+
+/// A working machine that Muster has taken out of its pool, and that has yet to return.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Absence {
+    is_reinstall: bool,
+    is_in_other_pool: bool,
+}
+
 /// What the user has asked for, and what Muster has already decided.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Memory {
@@ -81,6 +106,12 @@ pub(super) struct Memory {
     /// The machines that the cluster file lists in [`OTHER_POOL`].
     pub(super) moved: BTreeSet<usize>,
     pub(super) nodes: [NodeMemory; MACHINES],
+    /// The absences, which outlast the nodes.
+    pub(super) absent: [Option<Absence>; MACHINES],
+    /// Whether a machine has failed since the leader's observations became late.
+    pub(super) has_unseen_fault: bool,
+    /// Whether a reinstalled machine has returned.
+    has_passed_canary: bool,
     /// The ID and the revision of the last restored etcd.
     restored: (u64, u64),
     member_removal: Option<String>,
@@ -96,7 +127,9 @@ pub(super) struct NodeMemory {
     pub(super) patch: Option<Urgency>,
     pub(super) renewal: Option<Urgency>,
     pub(super) kubelet_restart: Option<Urgency>,
-    pub(super) power: Option<Urgency>,
+    pub(super) power: Option<PowerRequest>,
+    /// Whether a user has asked for its plain removal, which ends its claim to a place.
+    pub(super) is_removed_for_good: bool,
     pub(super) boots_from_network: bool,
     pub(super) is_skipped: bool,
     /// Whether a removal has passed the point of no return.
@@ -109,6 +142,8 @@ pub(super) struct NodeMemory {
     awaits_new_node: bool,
     /// Whether it is in [`OTHER_POOL`], and the maintenance that moved it has ended.
     is_in_other_pool: bool,
+    /// When another name last held a place, so that its power cut could be waiting for its turn.
+    turn_ms: u64,
     /// When its last maintenance began.
     began_ms: u64,
     /// The IDs and creation times of its instructions.
@@ -131,9 +166,14 @@ fn waived_by(request: Option<Urgency>) -> &'static [Invariant] {
     match request {
         None => &[],
         Some(Urgency::Normal) => &[Invariant::Window],
-        Some(Urgency::Now) => {
-            &[Invariant::Window, Invariant::Pause, Invariant::Concurrency, Invariant::Budget, Invariant::Domain]
-        }
+        Some(Urgency::Now) => &[
+            Invariant::Window,
+            Invariant::Pause,
+            Invariant::Concurrency,
+            Invariant::Budget,
+            Invariant::LastNode,
+            Invariant::Domain,
+        ],
     }
 }
 
@@ -160,6 +200,7 @@ impl Model {
         if std::mem::replace(&mut memory.member_removal, removal.clone()) != removal && removal.is_some() {
             self.check_start(&[], waived_by(Some(Urgency::Now)), "a member's removal");
         }
+        (0..MACHINES).for_each(|at| self.watch_absence(at));
         for at in 0..MACHINES {
             self.watch_drain(at);
             self.check_ended_operations(at);
@@ -183,13 +224,69 @@ impl Model {
         if !machine.is_up() || self.node(at).is_none() {
             return;
         }
-        let is_alone = (0..MACHINES).all(|it| it == at || !self.is_busy_control_plane(it));
-        let checks = match machine.is_control_plane {
-            true => vec![(Invariant::Exclusion, is_alone), (Invariant::Quorum, self.can_spare(at))],
-            false => Vec::new(),
+        let Some(request) = self.memory.nodes[at].power else { return };
+        let (is_ready, what) = (machine.is_ready(), format!("the power-off of {}", machine.name));
+        let is_recent = self.world.now_ms <= request.at_ms.max(self.memory.nodes[at].turn_ms) + POWER_CUT_TTL_MS;
+        let has_recovered = request.had_failed && is_ready;
+        let mut checks = vec![(Invariant::Reason, is_recent && !has_recovered)];
+        if machine.is_control_plane {
+            let is_alone = (0..MACHINES).all(|it| it == at || !self.is_busy_control_plane(it));
+            checks.push((Invariant::Exclusion, is_alone));
+            // etcd is asked, so neither a late observation nor a small cluster is an excuse.
+            let keeps_quorum = !self.is_etcd_member(at) || 2 * (self.healthy_members() - 1) > self.world.etcd.len();
+            self.require(keeps_quorum, Invariant::Quorum, &what);
+        } else if !self.is_unavailable(at) {
+            checks.push((Invariant::Budget, self.has_room(at, |it| self.is_unavailable(it))));
+        }
+        self.check_start(&checks, waived_by(Some(request.urgency)), &what);
+        if is_ready && !self.is_cordoned(at) {
+            let is_in_other_pool = self.memory.nodes[at].is_in_other_pool;
+            self.memory.absent[at] = Some(Absence { is_reinstall: false, is_in_other_pool });
+        }
+    }
+
+    fn is_reinstalled(&self, at: usize) -> bool {
+        let memory = &self.memory.nodes[at];
+        !memory.is_removed_for_good && memory.power.is_some_and(|it| it.action == PowerAction::Reinstall)
+    }
+
+    /// Notes that a reinstall has removed machine `at`, or that it has returned.
+    fn watch_absence(&mut self, at: usize) {
+        if self.cluster().places().any(|(name, _)| name.as_str() != self.machines[at].name) {
+            self.memory.nodes[at].turn_ms = self.world.now_ms;
+        }
+        let (machine, has_node) = (&self.machines[at], self.node(at).is_some());
+        let is_back = has_node && machine.is_ready();
+        let is_superseded = machine.is_control_plane && self.cluster().is_restoring();
+        let was_reset = !has_node && std::mem::take(&mut self.memory.nodes[at].is_leaving);
+        let NodeMemory { is_in_other_pool, is_removed_for_good, .. } = self.memory.nodes[at];
+        if is_superseded || (!has_node && is_removed_for_good) {
+            self.memory.absent[at] = None;
+        } else if was_reset && self.is_reinstalled(at) {
+            self.memory.absent[at] = Some(Absence { is_reinstall: true, is_in_other_pool });
+        } else if let Some(absence) = self.memory.absent[at].take_if(|_| is_back) {
+            self.memory.has_passed_canary |= absence.is_reinstall;
+        }
+    }
+
+    /// Checks the limit that no flag lifts, when the reinstall of machine `at` begins its drain.
+    fn check_reinstall(&mut self, at: usize, what: &str) {
+        let is_absent = |it: &usize| self.memory.absent[*it].is_some_and(|absence| absence.is_reinstall);
+        let is_leaving = |it: &usize| {
+            let NodeMemory { awaits_work, is_leaving, .. } = self.memory.nodes[*it];
+            let removal = self.node(*it).and_then(|node| node.maintenance.removal.as_ref());
+            (awaits_work || is_leaving) && removal.is_some_and(|removal| removal.is_reinstall)
         };
-        let what = format!("the power-off of {}", machine.name);
-        self.check_start(&checks, waived_by(self.memory.nodes[at].power), &what);
+        let absent = self.pool_peers(at).filter(|it| is_absent(it) || is_leaving(it)).count();
+        let is_single = self.machines[at].is_control_plane || !self.memory.has_passed_canary;
+        self.require(absent < if is_single { 1 } else { self.memory.budget }, Invariant::Reinstall, what);
+    }
+
+    /// Checks that machine `at` is not its pool's only node while the only node of another pool is drained.
+    fn check_last_node(&self, at: usize) -> (Invariant, bool) {
+        let is_alone = |it: usize| self.pool_peers(it).all(|peer| self.node(peer).is_none());
+        let is_drained = |it: usize| it != at && self.memory.nodes[it].awaits_work && is_alone(it);
+        (Invariant::LastNode, self.is_unavailable(at) || !is_alone(at) || !(0..MACHINES).any(is_drained))
     }
 
     /// Checks that machine `at` has no job of an operation that a restore has ended.
@@ -229,18 +326,20 @@ impl Model {
         let fits = machine.is_control_plane || is_unavailable(at) || self.has_room(at, is_unavailable);
         let has_slot = self.has_room(at, |it| self.is_in_maintenance(it));
         let what = format!("the drain of {} ({purpose})", machine.name);
-        let checks = [(Invariant::Concurrency, has_slot), (Invariant::Budget, fits), self.check_domain(at)];
-        // The other control planes cannot end their maintenance while this one is a member that is down.
-        let is_waiting = |it: usize| {
-            let step = self.node(it).and_then(|node| node.maintenance.cycle.as_ref()).map(|cycle| cycle.step);
-            self.machines[it].is_control_plane && matches!(step, Some(Step::Drained | Step::Working | Step::Returning))
-        };
-        let is_awaited = purpose == Purpose::Remove
-            && machine.is_control_plane
-            && !machine.is_up()
-            && (0..MACHINES).any(is_waiting)
-            && !(0..MACHINES).any(|it| self.is_busy_control_plane(it));
-        self.check_start(if is_awaited { &[] } else { &checks }, waived, &what);
+        let checks = [
+            (Invariant::Concurrency, has_slot),
+            (Invariant::Budget, fits),
+            self.check_last_node(at),
+            self.check_domain(at),
+        ];
+        // The other control planes cannot end their maintenance while a failed member stays in etcd.
+        let is_repair = purpose == Purpose::Reboot || (purpose == Purpose::Remove && machine.is_control_plane);
+        let takes_nothing = is_repair && !machine.is_ready();
+        self.check_start(if takes_nothing { &[] } else { &checks }, waived, &what);
+        let removal = self.node(at).and_then(|node| node.maintenance.removal.as_ref());
+        if purpose == Purpose::Remove && removal.is_some_and(|removal| removal.is_reinstall) {
+            self.check_reinstall(at, &what);
+        }
         let memory = &mut self.memory.nodes[at];
         memory.awaits_work = true;
         // A removal drains again if its machine turns out to be running.
@@ -273,30 +372,36 @@ impl Model {
             matches!(job.kind, JobKind::RestartKubelet | JobKind::UpdateHost | JobKind::UpgradeAgent)
                 .then(|| self.check_domain(at)),
         );
-        self.check_start(&checks, &self.waived_for(at, job.kind), &what);
+        let mut waived = self.waived_for(at, job.kind);
+        if !machine.is_ready() && impact != Impact::Wipe {
+            waived.extend([Invariant::Concurrency, Invariant::Domain]);
+        }
+        self.check_start(&checks, &waived, &what);
         let memory = &mut self.memory.nodes[at];
         memory.is_leaving |= matches!(job.kind, JobKind::LeaveControlPlane | JobKind::Decommission);
     }
 
     /// Returns the invariants that do not apply to a job of this kind on machine `at`.
     fn waived_for(&self, at: usize, kind: JobKind) -> Vec<Invariant> {
-        use Invariant::{Concurrency, DataChanged, Domain, Drains, Pause, Quorum, Restore, Window};
+        use Invariant::{DataChanged, Drains, Pause, Quorum, Restore, Window};
         let (memory, certificates) = (&self.memory.nodes[at], self.machines[at].disk.certificates);
-        let has_cycle = |node: &Node| node.maintenance.cycle.is_some();
-        let is_stuck = !self.machines[at].is_ready() && self.node(at).is_some_and(has_cycle);
-        let for_stuck: &[Invariant] = if is_stuck { &[Concurrency, Domain] } else { &[] };
         let is_out_of_service = self.is_cordoned(at) || memory.is_leaving;
         match kind {
             JobKind::InstallOs => vec![Restore, DataChanged, Pause, Window],
-            JobKind::RestartKubelet => [waived_by(memory.kubelet_restart), for_stuck].concat(),
+            JobKind::RestartKubelet => waived_by(memory.kubelet_restart).to_vec(),
             JobKind::JoinEtcd => vec![Pause, Window],
-            JobKind::UpgradeAgent => [&[Window], for_stuck].concat(),
+            // A reboot without a drain may mount etcd's disk again.
+            JobKind::Reboot if self.memory.has_changed_data && self.machines[at].is_control_plane => {
+                let request = memory.request(Purpose::Reboot);
+                request.map(|_| [waived_by(request), &[DataChanged, Drains]].concat()).unwrap_or_default()
+            }
+            JobKind::UpgradeAgent => vec![Window],
             _ if kind.updates_pki() && self.memory.rotation.is_compromised => {
                 [waived_by(Some(Urgency::Now)), &[Quorum, Drains]].concat()
             }
             // A node that has missed a pass may be down until it has the keys.
             _ if kind.updates_pki() && self.cluster().rolling_rotation().is_none() => {
-                [&[Window, Quorum, Drains], for_stuck].concat()
+                vec![Window, Quorum, Drains]
             }
             JobKind::RenewCertificates => match (certificates, memory.renewal) {
                 (Certificates::Expired, _) => vec![DataChanged, Pause, Window, Quorum, Drains],
@@ -320,8 +425,11 @@ impl Model {
             (Invariant::Pause, !memory.is_paused && !memory.is_outdated),
             (Invariant::Window, !memory.is_window_closed),
         ];
+        // No decision can consider a fault that nothing has reported yet.
+        let unknowable: &[Invariant] =
+            if memory.has_unseen_fault { &[Invariant::Budget, Invariant::Quorum] } else { &[] };
         for (invariant, holds) in common.iter().chain(checks) {
-            self.require(*holds || waived.contains(invariant), *invariant, what);
+            self.require(*holds || waived.contains(invariant) || unknowable.contains(invariant), *invariant, what);
         }
     }
 
@@ -333,11 +441,23 @@ impl Model {
 
     /// Checks whether fewer than `maxUnavailable` other nodes of the pool of machine `at` count.
     fn has_room(&self, at: usize, counts: impl Fn(usize) -> bool) -> bool {
-        let is_control_plane = self.machines[at].is_control_plane;
-        let pool_of = |it: usize| (self.machines[it].is_control_plane, self.memory.nodes[it].is_in_other_pool);
-        let pool = (0..MACHINES).filter(|it| *it != at && pool_of(*it) == pool_of(at));
-        let budget = if is_control_plane { 1 } else { self.memory.budget };
-        pool.filter(|it| !self.memory.nodes[*it].is_skipped && counts(*it)).count() < budget
+        let budget = if self.machines[at].is_control_plane { 1 } else { self.memory.budget };
+        self.pool_peers(at).filter(|it| !self.memory.nodes[*it].is_skipped && counts(*it)).count() < budget
+    }
+
+    /// Returns the other machines of the pool of machine `at`, whether or not they have a node.
+    fn pool_peers(&self, at: usize) -> impl Iterator<Item = usize> {
+        let pool_of = |it: usize| {
+            let of_absence = self.memory.absent[it].map(|absence| absence.is_in_other_pool);
+            (self.machines[it].is_control_plane, of_absence.unwrap_or(self.memory.nodes[it].is_in_other_pool))
+        };
+        (0..MACHINES).filter(move |it| *it != at && pool_of(*it) == pool_of(at))
+    }
+
+    /// Checks whether machine `at` is to return to its pool. A control plane cannot while a rollout holds its join.
+    fn is_awaited(&self, at: usize) -> bool {
+        let cannot_join = || self.world.state.why_control_planes_wait(self.cluster()).is_some();
+        self.memory.absent[at].is_some() && !(self.machines[at].is_control_plane && cannot_join())
     }
 
     /// Checks whether machine `at` runs a disruptive job, or is about to. A machine that Muster cannot reach
@@ -362,14 +482,15 @@ impl Model {
             !matches!(job.kind, JobKind::InstallOs | JobKind::JoinEtcd)
                 && !matches!(job.argument(), JobArgument::Restore(_))
         };
-        self.memory.nodes[at].awaits_work || self.has_disruptive_job(at, counts)
+        self.memory.nodes[at].awaits_work || self.has_disruptive_job(at, counts) || self.is_awaited(at)
     }
 
     fn is_unavailable(&self, at: usize) -> bool {
         let machine = &self.machines[at];
         // The Node of a machine that was removed while it was off is gone.
         let is_in_pool = machine.is_member() && self.node(at).is_some();
-        is_in_pool && (!machine.is_ready() || self.is_cordoned(at) || self.is_in_maintenance(at))
+        self.is_awaited(at)
+            || (is_in_pool && (!machine.is_ready() || self.is_cordoned(at) || self.is_in_maintenance(at)))
     }
 
     /// Checks whether etcd loses nothing that it could keep if machine `at` stops.

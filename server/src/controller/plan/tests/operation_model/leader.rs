@@ -73,14 +73,24 @@ impl Model {
         self.propose(BeginSnapshot { cluster: self.world.cluster.clone(), node, key, without_quorum: false });
     }
 
-    /// Records all that the agents and the leader's probes can see. This precedes each decision, so the
-    /// invariants can demand that Muster has considered every fault.
-    pub(super) fn observe(&mut self) {
-        (0..MACHINES).for_each(|at| self.report(at));
+    /// Asks etcd for its members, and the API server whether it answers. This is never late.
+    pub(super) fn query_cluster(&mut self) {
         let down = self.world.etcd.iter().filter(|it| !self.is_healthy(it));
         self.world.etcd_down = down.map(|it| it.id.clone()).collect();
         self.world.api_is_up = self.has_quorum() && self.machines.iter().any(Machine::has_api_server);
         self.world.lead();
+    }
+
+    /// Records all that the agents and the leader's probes can see. Unless observations are late, this precedes
+    /// each decision, so the invariants can demand that Muster has considered every fault.
+    pub(super) fn observe(&mut self) {
+        if self.observation_lag > 0 {
+            self.world.api_is_up &= self.has_quorum() && self.machines.iter().any(Machine::has_api_server);
+            return;
+        }
+        (0..MACHINES).for_each(|at| self.report(at));
+        self.query_cluster();
+        self.memory.has_unseen_fault = false;
         if self.cluster().initialised {
             self.probe_health();
         }
@@ -138,6 +148,9 @@ impl Model {
 
     /// Sends the scheduled removal of a member to etcd.
     fn remove_members(&mut self) {
+        if self.observation_lag > 0 && self.cluster().etcd.iter().any(|view| !view.removals.is_empty()) {
+            self.query_cluster();
+        }
         let scheduled = self.cluster().etcd.iter().filter(|view| view.is_current()).flat_map(|view| &view.removals);
         let Some(id) = scheduled.map(|it| it.member.clone()).next() else { return };
         self.world.etcd.retain(|it| it.id != id);
@@ -267,8 +280,14 @@ impl Model {
     /// Evicts one Pod from the Node `name`.
     fn evict(&mut self, name: &str) -> PodsLeft {
         self.check_eviction(name);
-        let machine = self.machines.iter_mut().find(|it| it.name == name).unwrap();
-        if machine.evicted < PODS && !machine.faults.contains(&Fault::BlockedDrain) {
+        let at = self.machines.iter().position(|it| it.name == name).unwrap();
+        let next = (at + 1) % MACHINES;
+        let lacks_replica =
+            self.node(next).is_some() && self.machines[next].is_member() && !self.machines[next].is_ready();
+        let machine = &mut self.machines[at];
+        let is_protected = machine.faults.contains(&Fault::BlockedDrain)
+            || (machine.faults.contains(&Fault::NeedsNextNode) && lacks_replica);
+        if machine.evicted < PODS && !is_protected {
             (machine.evicted, machine.evicted_ms) = (machine.evicted + 1, self.world.now_ms);
         }
         PodsLeft { node: name.to_owned(), pods: PODS - machine.evicted, ..PodsLeft::default() }

@@ -10,6 +10,7 @@ use muster_state::{
     testing::mk_enrol,
 };
 
+use super::invariants::PowerRequest;
 use super::*;
 
 impl Model {
@@ -17,18 +18,36 @@ impl Model {
         NodeName::parse(&self.machines[at].name).unwrap()
     }
 
-    /// Binds a machine's BMC, and requests `action`.
-    pub(super) fn request_power(&mut self, at: usize, action: PowerAction, urgency: Urgency) {
-        let (cluster, name) = (self.world.cluster.clone(), self.name_of(at));
-        let identity = SystemIdentity { uuid: self.machines[at].facts().uuid, ..SystemIdentity::default() };
-        let (address, system) = (name.to_string(), String::new());
-        let bmc = Some(Bmc { address, system, certificate: Digest([0; 32]), identity, credentials: sealed() });
-        self.propose(SetBmc { cluster: cluster.clone(), name: name.clone(), bmc });
-        let (names, now) = ([name].into(), urgency == Urgency::Now);
-        let request = RequestPower { now, trusts_boot_network: true, ..RequestPower::new(cluster, names, action) };
-        self.request(request, |memory| {
-            memory.nodes[at].power = Some(urgency);
-            memory.nodes[at].requests.extend((action == PowerAction::Reinstall).then_some((Purpose::Remove, urgency)));
+    /// Binds the machines' BMCs, and requests `action` for all of them with one command.
+    pub(super) fn request_power(&mut self, machines: &[usize], action: PowerAction, urgency: Urgency) {
+        let cluster = self.world.cluster.clone();
+        for at in machines {
+            let name = self.name_of(*at);
+            let identity = SystemIdentity { uuid: self.machines[*at].facts().uuid, ..SystemIdentity::default() };
+            let (address, system) = (name.to_string(), String::new());
+            let bmc = Some(Bmc { address, system, certificate: Digest([0; 32]), identity, credentials: sealed() });
+            self.propose(SetBmc { cluster: cluster.clone(), name, bmc });
+        }
+        let (names, now) = (machines.iter().map(|at| self.name_of(*at)).collect(), urgency == Urgency::Now);
+        let command = RequestPower { now, trusts_boot_network: true, ..RequestPower::new(cluster, names, action) };
+        let request = |at: &usize| {
+            // Only a fence says that its node has failed even if nothing shows it.
+            let is_seen = action == PowerAction::Fence
+                || self.node(*at).is_some_and(|it| it.has_joined() && !it.counts_as_ready());
+            let had_failed = is_seen && self.observation_lag == 0 && !self.machines[*at].is_ready();
+            (*at, PowerRequest { action, urgency, at_ms: self.world.now_ms, had_failed })
+        };
+        let requests: Vec<(usize, PowerRequest)> = machines.iter().map(request).collect();
+        self.request(command, |memory| {
+            for (at, request) in requests {
+                if action == PowerAction::Release {
+                    memory.absent[at] = None;
+                } else if action == PowerAction::Reinstall {
+                    memory.nodes[at].requests.push((Purpose::Remove, urgency));
+                    memory.nodes[at].is_removed_for_good = false;
+                }
+                memory.nodes[at].power = Some(request);
+            }
         });
     }
 
@@ -61,6 +80,9 @@ impl Model {
 
     fn send_to_bmc(&mut self, at: usize, position: Position, step: Step) {
         let is_off = self.machines[at].is_off();
+        if self.observation_lag > 0 && self.world.state.may_hold_quorum(self.cluster(), &self.name_of(at)) {
+            self.query_cluster();
+        }
         if is_off == (step.leaves_machine() == PowerState::Off) {
             self.memory.nodes[at].boots_from_network |= step == Step::NetworkBoot;
             self.report_power(at, Some(position), PowerEvent::Done);
@@ -71,7 +93,7 @@ impl Model {
                 self.power_on(at);
             } else {
                 self.check_power_off(at);
-                self.inject(at, Fault::PoweredOff);
+                self.machines[at].lose_power();
             }
             self.report_power(at, Some(position), PowerEvent::Answered);
             self.observe();
@@ -82,8 +104,19 @@ impl Model {
     }
 
     fn power_on(&mut self, at: usize) {
-        self.machines[at].faults.remove(&Fault::PoweredOff);
-        if std::mem::take(&mut self.memory.nodes[at].boots_from_network) && self.node(at).is_none() {
+        let machine = &mut self.machines[at];
+        machine.faults.remove(&Fault::PoweredOff);
+        machine.booting = self.boot_ticks + 1;
+        self.continue_boot(at);
+    }
+
+    /// Advances the boot of machine `at` by one tick. After a boot from the network, it enrols.
+    pub(super) fn continue_boot(&mut self, at: usize) {
+        let machine = &mut self.machines[at];
+        let has_booted = machine.booting == 1;
+        machine.booting = machine.booting.saturating_sub(1);
+        let uses_network = has_booted && std::mem::take(&mut self.memory.nodes[at].boots_from_network);
+        if uses_network && self.node(at).is_none() && !self.machines[at].faults.contains(&Fault::NoNetworkBoot) {
             self.memory.nodes[at] = Default::default();
             self.machines[at].runs_from_memory = true;
             let candidate = format!("booted-{}", self.next_serial());

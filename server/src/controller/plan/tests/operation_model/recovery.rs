@@ -1,11 +1,11 @@
-//! The end of every history: all faults end, and a user does what the status asks for.
+//! The end of every history: all faults end, and a user runs the commands that Muster prints.
 
 use muster_state::{maintenance::record::Step, restore::RestoreProgress};
 
 use super::*;
 
-/// The number of times that the user looks at the status.
-const ROUNDS: usize = 8;
+/// The number of times that the user looks at the status. They outlast a machine's time to boot.
+const ROUNDS: usize = 10;
 /// The time between two looks, which lets the longest backoff of a job expire.
 const ROUND_MS: u64 = 300_000;
 
@@ -56,6 +56,8 @@ impl Model {
 
     fn finish(&mut self) {
         for round in 0..ROUNDS {
+            // A power-off that was still queued may have happened since.
+            self.heal();
             let advice = self.advice();
             if self.violation.is_some() || (advice.is_empty() && self.is_idle()) {
                 return;
@@ -67,11 +69,13 @@ impl Model {
             }
             self.run_op(Op::Settle);
         }
-        self.require(self.is_idle(), Invariant::Liveness, "work that never ends");
+        if !self.is_idle() {
+            self.require(false, Invariant::Liveness, &format!("work that never ends, after:\n{}", self.printed()));
+        }
     }
 
-    /// Returns what the status asks a user to do. Cancelling work would hide a deadlock, so this cancels only
-    /// a removal that the user has made impossible.
+    /// Returns those of the printed commands that a user chooses. Cancelling work would hide a deadlock, so this
+    /// cancels only a removal that the user has made impossible, and releases only a place that nothing will fill.
     fn advice(&self) -> Vec<Op> {
         let cluster = self.cluster();
         let holds_joins = cluster.restore.as_ref().is_some_and(|it| it.holds_joins);
@@ -89,7 +93,7 @@ impl Model {
                 (own.failure.as_ref().is_some_and(|why| why.to_string().contains("kubectl replace")), Op::Rewrite),
                 ((own.failure.is_some() && !asks_for_file(node)) || node.failure.is_some(), Op::Retry(at)),
                 (is_held && own.request.is_none() && own.removal.is_none(), Op::Uncordon(at)),
-                (self.world.state.is_node_fenced(node), Op::Power(at, PowerAction::Unfence, Urgency::Now)),
+                (self.world.state.is_node_fenced(node), Op::Power(at, PowerAction::Unfence, Urgency::Normal)),
                 (machine.runs_from_memory && self.is_etcd_member(at), Op::RemoveMember(at)),
                 (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
             ]);
@@ -105,7 +109,13 @@ impl Model {
         // The member of a machine that was forgotten stays in etcd.
         let is_forgotten = |at: &usize| self.node(*at).is_none() && self.is_etcd_member(*at);
         all.extend((0..MACHINES).filter(is_forgotten).map(|at| (true, Op::RemoveMember(at))));
-        all.into_iter().filter_map(|(is_asked_for, op)| is_asked_for.then_some(op)).collect()
+        for (name, _) in cluster.places().filter(|(name, _)| self.world.state.power_task(&cluster.id, name).is_none()) {
+            let at = self.machines.iter().position(|it| it.name == name.as_str()).unwrap();
+            all.push((self.node(at).is_none(), Op::Power(at, PowerAction::Release, Urgency::Normal)));
+        }
+        let chosen: Vec<Op> = all.into_iter().filter_map(|(is_chosen, op)| is_chosen.then_some(op)).collect();
+        let printed = if chosen.is_empty() { String::new() } else { self.printed() };
+        chosen.into_iter().filter_map(|op| self.as_printed(op, &printed)).collect()
     }
 
     /// Repeats a blocked restore, restores a cluster that has lost its quorum for good, or applies the file
@@ -121,16 +131,20 @@ impl Model {
         let waits_for_file = state.nodes_ahead(cluster).next().is_some()
             || state.nodes.values().any(asks_for_file)
             || (cluster.maintenance.running().is_none() && state.why_control_planes_wait(cluster).is_some());
-        if let Some((restore, RestoreProgress::Blocked(_))) = cluster.restore.as_ref().zip(progress) {
+        let printed = self.printed();
+        let may_restore = printed.contains("muster cluster restore");
+        if let Some((restore, RestoreProgress::Blocked(_))) =
+            cluster.restore.as_ref().zip(progress).filter(|_| may_restore)
+        {
             let snapshot = restore.target.snapshot;
             let is_full = |it: &Machine| it.id == restore.node && it.runs_from_memory && it.disk.has_joined;
             self.machines.iter().position(is_full).into_iter().for_each(|at| self.empty_disk(at));
             let forgotten = (0..MACHINES).filter(|at| self.node(*at).is_none());
             self.run_ops(&forgotten.map(|at| Op::Inject(at, Fault::PoweredOff)).collect::<Vec<Op>>());
             self.restore_cluster(snapshot);
-        } else if has_lost_quorum && !cluster.is_restoring() {
+        } else if has_lost_quorum && !cluster.is_restoring() && may_restore {
             self.run_op(Op::RestoreCluster(0));
-        } else if waits_for_file {
+        } else if waits_for_file && printed.contains("muster cluster apply") {
             let mut files = self.files.clone().into_iter().rev().chain([self.newest_file_with_running_keys()]);
             // The manual asks for the newest file. A rejection names the keys that it must still list.
             files.any(|file| self.apply(&file).map_err(|why| self.last_refusal = why).is_ok());
@@ -193,6 +207,7 @@ impl Model {
             |it: &Machine| it.is_off() && cluster.maintenance.left_cycles.keys().any(|name| name.as_str() == it.name);
         cluster.maintenance.running().is_none()
             && cluster.pki.rotation.is_none()
+            && cluster.places().next().is_none()
             && self.world.state.open_operations(&cluster.id).next().is_none()
             && !cluster.restore.as_ref().is_some_and(|it| it.is_running())
             && (0..MACHINES).all(|at| self.work_of(at).is_empty())

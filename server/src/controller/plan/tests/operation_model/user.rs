@@ -35,6 +35,10 @@ const NEXT_VERSION: &str = "v1.36.3";
 const OS_IMAGE: &str = "debian";
 /// A maintenance window that no history reaches: the model's clock starts on a Thursday.
 const LATER_WINDOW: &str = "Tue 00:00-01:00";
+/// The duration of a slow boot: 2 minutes.
+const SLOW_BOOT_TICKS: u8 = 30;
+/// The delay of late observations: 24 seconds. The servers notice a silent agent within 30.
+const LAG_TICKS: u8 = 6;
 
 /// A change to the file that the user last applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +98,8 @@ pub(super) enum Op {
     /// Consents to the wipe of a machine's disk.
     Wipe(usize),
     Power(usize, PowerAction, Urgency),
+    /// Requests the action with one command for the first 3 machines of a machine's role.
+    PowerAll(usize, PowerAction, Urgency),
     Renew(Urgency),
     /// Starts the next passes of a CA rotation, and confirms the plan.
     RotateCa(Mode),
@@ -127,6 +133,10 @@ pub(super) enum Op {
     Inject(usize, Fault),
     /// Ends the faults of all machines that have a node record.
     Heal,
+    /// Makes every later boot take [`SLOW_BOOT_TICKS`].
+    SlowBoots,
+    /// Keeps all observations from the leader for [`LAG_TICKS`], except those that it asks for.
+    DelayObservations,
     /// Holds back the leader's next batch, and a copy of its last one.
     ChangeLeader,
     /// Applies the batches that were held back.
@@ -150,10 +160,6 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
             vec![Op::Remove(at, Normal)],
             vec![Op::Remove(at, Now)],
             vec![Op::Inject(at, Fault::PoweredOff), Op::RemovePoweredOff(at)],
-            vec![Op::Power(at, PowerAction::Cycle, Normal)],
-            vec![Op::Power(at, PowerAction::Fence, Normal), Op::Tick(3), Op::Power(at, PowerAction::Unfence, Normal)],
-            vec![Op::Inject(at, Fault::PoweredOff), Op::Power(at, PowerAction::Fence, Normal)],
-            vec![Op::Power(at, PowerAction::Reinstall, Normal)],
             vec![Op::Uncordon(at)],
             vec![Op::Skip(at)],
             vec![Op::Retry(at)],
@@ -203,7 +209,41 @@ pub(super) fn operations(control_plane: usize, worker: usize) -> Vec<Vec<Op>> {
         vec![Op::Inject(worker, Fault::Disconnected), Op::Drain(worker, Normal)],
         vec![Op::Inject(worker, Fault::BlockedDrain), Op::Reboot(worker, Normal)],
     ];
-    [control_plane, worker].into_iter().flat_map(of_node).chain(others).chain(rotations()).collect()
+    let of_nodes =
+        [control_plane, worker].into_iter().flat_map(|at| of_node(at).into_iter().chain(power_operations(at)));
+    of_nodes.chain(others).chain(failures_and_repairs(worker)).chain(rotations()).collect()
+}
+
+/// Returns the operations that use the BMC of machine `at`.
+fn power_operations(at: usize) -> [Vec<Op>; 8] {
+    use Urgency::Normal;
+    [
+        vec![Op::Power(at, PowerAction::Cycle, Normal)],
+        vec![Op::Power(at, PowerAction::Fence, Normal), Op::Tick(3), Op::Power(at, PowerAction::Unfence, Normal)],
+        vec![Op::Inject(at, Fault::PoweredOff), Op::Power(at, PowerAction::Fence, Normal)],
+        vec![Op::Power(at, PowerAction::Reinstall, Normal)],
+        vec![Op::SlowBoots, Op::PowerAll(at, PowerAction::Cycle, Normal)],
+        vec![Op::PowerAll(at, PowerAction::Reinstall, Normal)],
+        vec![Op::PowerAll(at, PowerAction::Off, Normal)],
+        vec![Op::DelayObservations, Op::PowerAll(at, PowerAction::Cycle, Normal)],
+    ]
+}
+
+/// Returns the operations in which a worker's failure or recovery meets other work.
+fn failures_and_repairs(worker: usize) -> [Vec<Op>; 3] {
+    let (next, normal) = (WORKER + (worker + 1) % 3, Urgency::Normal);
+    let fence = Op::Power(worker, PowerAction::Fence, normal);
+    [
+        vec![
+            Op::Inject(worker, Fault::NeedsNextNode),
+            Op::Reboot(worker, normal),
+            Op::Tick(2),
+            Op::Inject(next, Fault::HungKubelet),
+            Op::RestartKubelet(next, normal),
+        ],
+        vec![Op::Pause, Op::Inject(worker, Fault::NotReady), fence, Op::Tick(2), Op::Heal, Op::Tick(2), Op::Resume],
+        vec![Op::Inject(worker, Fault::NoNetworkBoot), Op::PowerAll(worker, PowerAction::Reinstall, normal)],
+    ]
 }
 
 /// Returns the item that is `age` places before the last, or the first if there are too few.
@@ -217,9 +257,7 @@ impl Model {
             return;
         }
         self.history.push(op);
-        if !matches!(op, Op::Tick(_) | Op::Settle) {
-            self.observe();
-        }
+        self.catch_up(op);
         let cluster = self.world.cluster.clone();
         match op {
             Op::Apply(edit) => self.apply_edit(edit),
@@ -246,7 +284,12 @@ impl Model {
             Op::Join(at) => self.add_machine(at),
             Op::NetworkBoot(at) => self.boot_from_network(at),
             Op::Wipe(at) => self.consent_to_wipe(at),
-            Op::Power(at, action, urgency) => self.request_power(at, action, urgency),
+            Op::Power(at, action, urgency) => self.request_power(&[at], action, urgency),
+            Op::PowerAll(at, action, urgency) => {
+                self.request_power(&[0, 1, 2].map(|it| at / WORKER * WORKER + it), action, urgency)
+            }
+            Op::SlowBoots => self.boot_ticks = SLOW_BOOT_TICKS,
+            Op::DelayObservations => self.observation_lag = LAG_TICKS,
             Op::Renew(urgency) => self.renew(urgency),
             Op::RotateCa(mode) => self.rotate_ca(mode),
             Op::Age(only, certificates) => self.age(only, certificates),
@@ -281,6 +324,16 @@ impl Model {
         }
         self.configure();
         self.check_data();
+    }
+
+    /// Delivers the observations that precede `op`. They stay late only for faults and for power commands.
+    fn catch_up(&mut self, op: Op) {
+        if !matches!(op, Op::Tick(_) | Op::Settle | Op::Inject(..) | Op::Power(..) | Op::PowerAll(..)) {
+            self.observation_lag = 0;
+        }
+        if !matches!(op, Op::Tick(_) | Op::Settle) {
+            self.observe();
+        }
     }
 
     /// Writes the window and the pools' settings into the spec. Like the clock's passing the end of a window,
@@ -363,8 +416,9 @@ impl Model {
         let update = UpdateCluster::new(cluster.id.clone(), cluster.revision, spec);
         let mut update = UpdateCluster { generations: next.generations, ..update };
         let preview = update.preview(state).unwrap();
-        if preview.initialised {
-            update.rollout = self.plan_rollout(StartRollout::automatic(&preview), preview, &next.removed_keys)?;
+        let request = StartRollout::automatic(&preview);
+        if preview.initialised && !update.defers_rollout(state, &request) {
+            update.rollout = self.plan_rollout(request, preview, &next.removed_keys)?;
         }
         self.world.state.apply_command(self.world.now_ms, update).map_err(|refusal| refusal.to_string())?;
         self.memory.is_outdated = false;
@@ -408,22 +462,25 @@ impl Model {
 
     fn maintain_node(&mut self, at: usize, action: NodeAction, urgency: Urgency) {
         let (nodes, now) = ([self.machines[at].id.clone()].into(), urgency == Urgency::Now);
-        self.request(MaintainNodes { nodes, action, drain: DrainOptions::default(), now }, |memory| {
-            let memory = &mut memory.nodes[at];
-            match action {
-                NodeAction::Drain => memory.requests.push((Purpose::Drain, urgency)),
-                NodeAction::Reboot => memory.requests.push((Purpose::Reboot, urgency)),
-                NodeAction::RestartKubelet => memory.kubelet_restart = memory.kubelet_restart.max(Some(urgency)),
-                NodeAction::Uncordon => memory.requests.clear(),
-                _ => memory.is_skipped |= action == NodeAction::Skip,
-            }
-        });
+        self.request(
+            MaintainNodes { nodes, action, drain: DrainOptions::default(), now, allows_quorum_loss: false },
+            |memory| {
+                let memory = &mut memory.nodes[at];
+                match action {
+                    NodeAction::Drain => memory.requests.push((Purpose::Drain, urgency)),
+                    NodeAction::Reboot => memory.requests.push((Purpose::Reboot, urgency)),
+                    NodeAction::RestartKubelet => memory.kubelet_restart = memory.kubelet_restart.max(Some(urgency)),
+                    NodeAction::Uncordon => memory.requests.clear(),
+                    _ => memory.is_skipped |= action == NodeAction::Skip,
+                }
+            },
+        );
     }
 
     fn patch(&mut self, machines: [usize; 2], urgency: Urgency) {
         let nodes = machines.iter().filter_map(|at| self.node(*at)).map(|node| node.id.clone()).collect();
         let (action, drain, now) = (NodeAction::Patch, DrainOptions::default(), urgency == Urgency::Now);
-        let request = MaintainNodes { nodes, action, drain, now };
+        let request = MaintainNodes { nodes, action, drain, now, allows_quorum_loss: false };
         self.request(request, |memory| {
             machines.iter().for_each(|at| memory.nodes[*at].patch = memory.nodes[*at].patch.max(Some(urgency)))
         });
@@ -432,7 +489,10 @@ impl Model {
     fn remove(&mut self, at: usize, urgency: Urgency, powered_off: BTreeSet<NodeId>) {
         let (nodes, now) = ([self.machines[at].id.clone()].into(), urgency == Urgency::Now);
         let removal = StartRemoval { nodes, powered_off, now, ..StartRemoval::default() };
-        self.request(removal, |memory| memory.nodes[at].requests.push((Purpose::Remove, urgency)));
+        self.request(removal, |memory| {
+            memory.nodes[at].requests.push((Purpose::Remove, urgency));
+            (memory.nodes[at].is_removed_for_good, memory.absent[at]) = (true, None);
+        });
     }
 
     fn renew(&mut self, urgency: Urgency) {
@@ -475,7 +535,7 @@ impl Model {
         (machine.runs_from_memory, machine.faults) = (true, BTreeSet::new());
         let node = machine.id.clone();
         self.propose(RemoveNode { node, reason: String::new(), force: true });
-        self.memory.nodes[at] = Default::default();
+        (self.memory.nodes[at], self.memory.absent[at]) = Default::default();
         self.enrol(at);
     }
 
@@ -489,18 +549,35 @@ impl Model {
     }
 
     pub(super) fn inject(&mut self, at: usize, fault: Fault) {
-        let machine = &mut self.machines[at];
-        machine.faults.insert(fault);
-        if fault == Fault::PoweredOff {
-            (machine.task, machine.downtime, machine.boots) = (None, 0, machine.boots + 1);
+        self.memory.has_unseen_fault |= self.observation_lag > 0;
+        match fault {
+            Fault::PoweredOff => self.machines[at].lose_power(),
+            _ => _ = self.machines[at].faults.insert(fault),
         }
     }
 
-    fn heal(&mut self) {
+    pub(super) fn heal(&mut self) {
+        self.restart_hung_kubelets();
         let nodes = &self.world.state.nodes;
         for machine in &mut self.machines {
-            // Nobody powers on a machine that was removed, but Muster may provision it again.
-            machine.faults.retain(|fault| *fault == Fault::PoweredOff && !nodes.contains_key(&machine.id));
+            machine.faults.retain(|fault| match fault {
+                // Nobody powers on a machine that was removed, but Muster may provision it again.
+                Fault::PoweredOff => !nodes.contains_key(&machine.id),
+                Fault::NeedsNextNode | Fault::HungKubelet => true,
+                _ => false,
+            });
+        }
+    }
+
+    /// Restarts by hand the hung kubelets that Muster is not asked to restart.
+    fn restart_hung_kubelets(&mut self) {
+        for at in 0..MACHINES {
+            let is_asked = |node: &Node| {
+                self.world.state.pending_operations(node).any(|it| it.kind.job() == Some(JobKind::RestartKubelet))
+            };
+            if !self.node(at).is_some_and(is_asked) {
+                self.machines[at].faults.remove(&Fault::HungKubelet);
+            }
         }
     }
 
@@ -533,9 +610,14 @@ impl Model {
         };
         let powered_off =
             self.world.state.unreachable_control_planes(self.cluster()).into_iter().filter(is_off).collect();
-        let restore =
-            RestoreCluster { cluster: self.world.cluster.clone(), snapshot, machines: Vec::new(), powered_off };
-        self.request(restore, |memory| memory.is_restoring = true);
+        let cluster = self.world.cluster.clone();
+        let restore = RestoreCluster { cluster, snapshot, machines: Vec::new(), powered_off, new_keys: None };
+        let replaces_keys = restore.should_replace_keys(&self.world.state, self.cluster());
+        let new_keys = replaces_keys.then(|| self.keys_for_restore());
+        self.request(RestoreCluster { new_keys, ..restore }, |memory| {
+            memory.is_restoring = true;
+            memory.rotation.is_compromised |= replaces_keys;
+        });
     }
 
     fn restore_by_hand(&mut self, at: usize) {
@@ -598,11 +680,12 @@ impl Model {
         self.world.attached.clear();
         // Restoring the servers and approving the machines takes longer than a job or a restart.
         for machine in &mut self.machines {
-            machine.downtime = 0;
+            (machine.downtime, machine.booting) = (0, 0);
             machine.task.iter_mut().for_each(|task| task.ticks_left = 0);
         }
         (self.accepted, self.batches) = (accepted, Batches::default());
         (self.memory.is_paused, self.memory.is_outdated) = (false, true);
+        self.memory.absent = Default::default();
         self.configure();
         self.start_server();
     }

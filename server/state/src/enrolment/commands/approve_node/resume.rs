@@ -33,12 +33,7 @@ pub(super) fn find_backup_record(state: &State, machine: &Node, replaced: &[Node
 /// it need not join its cluster again. The record keeps its ID, placement and join progress, and
 /// gets the new keys and facts.
 pub(super) fn resume_from_backup(state: &mut State, new: &NodeId, old: &NodeId) {
-    let Some(mut former) = state.take_node(old) else { return };
-    // The machine may have joined again since the backup, as in a cluster restore. Its agent ignores
-    // the instructions of an earlier attempt, and so would run no job.
-    if let Some(machine) = state.nodes.get(new).filter(|_| former.has_joined()) {
-        former.attempt = former.attempt.max(machine.facts.was_attempt.into());
-    }
+    let Some(former) = state.take_node(old) else { return };
     merge_records(state, new, former, msg::from_backup());
 }
 
@@ -52,7 +47,7 @@ pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) ->
     id
 }
 
-fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: Message) {
+pub(super) fn merge_records(state: &mut State, new: &NodeId, former: Node, whence: Message) {
     let (Some(enrolled), old) = (state.take_node(new), former.id.clone()) else { return };
     let mut node = Node {
         facts: enrolled.facts,

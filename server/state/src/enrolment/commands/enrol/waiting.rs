@@ -46,6 +46,7 @@ pub(crate) fn readmit_returning_machines(state: &mut State, now_ms: u64) {
         let Ok((ApprovalStatus::Pending { from, .. }, key, facts, Some(token))) = admitted else { continue };
         state.readmit(&cluster, &key, &facts);
         state.bind_device_key(&id);
+        state.suspend_other_bindings(&id);
         state.add_audit_record(Action::enrolment(&from, &key, &token));
         state.refresh_node(&id);
     }

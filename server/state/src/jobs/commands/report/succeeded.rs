@@ -13,6 +13,10 @@ pub(super) fn apply(state: &mut State, at: &ReportedJob<'_>, members: &[EtcdMemb
         (node.failure, node.failures) = (None, 0);
         node.end_return(at.now_ms);
     }
+    if at.kind.ends_join() {
+        // The join has replaced the machine's keys, and the agent's report may not show them yet.
+        node.pki_reached = 0;
+    }
     let token = node.has_joined().then(|| node.bootstrap_token.clone()).flatten();
     let is_held = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.hold.is_some());
     let place = node.placement().cloned();

@@ -9,6 +9,7 @@ use crate::{
     maintenance::{
         Progress,
         record::{Cycle, Purpose, Stage, Step},
+        recovery::REPAIR_OVERRIDES,
     },
     message::msg,
     record::{Cluster, Job, JobInput, JobKind, Node},
@@ -89,7 +90,7 @@ fn check(
         };
         let request = state.undrained_reboot_request(cluster, node).filter(|_| kind == JobKind::Reboot)?;
         let is_safe = state.why_etcd_must_run(cluster, node, request).is_none()
-            && (*mode == UndrainedReboot::KeepQuorum || request.drain.force == Some(true));
+            && (*mode == UndrainedReboot::KeepQuorum || request.allows_quorum_loss);
         return (is_safe && *boot_id == node.boot_id).then(|| request.repair_overrides());
     } else if kind.removes_node() {
         return started(
@@ -103,7 +104,7 @@ fn check(
     }
     let rollout = cluster.maintenance.running().filter(|_| node.maintenance.removal.is_none())?;
     if kind == JobKind::RepairControlPlane {
-        return cluster.is_repair_due(node).then_some(&[Override::Repair]);
+        return cluster.is_repair_due(node).then_some(REPAIR_OVERRIDES);
     }
     let needs = cluster.needs_of(node);
     // Everything else follows the download and the snapshot, and the kubelet's update needs a drain.

@@ -3,6 +3,7 @@
 
 use muster_cluster::claim;
 
+use super::RecordHello;
 use crate::{
     NodeId, Reason, Refusal, State,
     facts::Facts,
@@ -12,7 +13,7 @@ use crate::{
     record::{Instances, Node},
 };
 
-/// A node is locked (quarantined) as a clone after this many consecutive connections in which a
+/// A node is locked (quarantined) as a clone after this many connections in which a
 /// replaced agent process displaces its replacement. A single one could be a delayed message.
 const RETURNS_MAX: u32 = 2;
 
@@ -45,9 +46,10 @@ pub(super) fn check_hardware(state: &State, id: &NodeId, facts: &Facts, instance
     }
 }
 
-/// Locks (quarantines) the node as a suspected clone if `facts` describes different hardware, or if
+/// Locks (quarantines) the node as a suspected clone if `hello` describes different hardware, or if
 /// two agents keep taking over each other's connection.
-pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instance: u64) -> Result<(), Refusal> {
+pub(super) fn detect_clone(state: &mut State, hello: &RecordHello) -> Result<(), Refusal> {
+    let RecordHello { node: id, facts, .. } = hello;
     let node = state.node(id)?;
     if let Some(differs) = other_hardware(&node.facts, facts) {
         // After an unlock the key belongs to this hardware.
@@ -60,23 +62,23 @@ pub(super) fn detect_clone(state: &mut State, id: &NodeId, facts: &Facts, instan
         lock_as_copied(state, id, reason);
         return Ok(());
     }
-    record_agent_instance(state, id, &facts.hostname, instance);
+    record_agent_instance(state, hello);
     Ok(())
 }
 
 /// Records which agent process has connected, and locks (quarantines) the node if two processes
-/// keep taking over each other's connection. `hostname` is the host name that the process reports.
-fn record_agent_instance(state: &mut State, id: &NodeId, hostname: &str, instance: u64) {
+/// keep taking over each other's connection.
+fn record_agent_instance(state: &mut State, hello: &RecordHello) {
+    let (id, hostname) = (&hello.node, &hello.facts.hostname);
     let Some(node) = state.nodes.get_mut(id) else { return };
-    let returns = node.instances.record(instance);
-    if returns == 0 {
+    if !node.instances.record(hello.instance, hello.was_taken_over) {
         return;
     }
-    let known = node.facts.hostname.as_str();
+    let (known, returns) = (node.facts.hostname.as_str(), node.instances.returns);
     let hosts = msg::on_hosts(&claim::word(known), &claim::word(hostname));
     if returns >= RETURNS_MAX {
         // Reset, so that the first agent after an unlock does not count as returning.
-        node.instances = Instances::default();
+        node.instances = Instances { returns, ..Instances::default() };
         let reason = msg::agents_share_key(&hosts);
         lock_as_copied(state, id, reason);
     } else {

@@ -22,6 +22,10 @@ pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Resul
         return Err(Refusal::FactsChanged { what: msg::identity_key() });
     }
     node.check_approved()?;
+    if node.identity.forced_renewal.retired.contains(key) {
+        state.lock_as_contested(id);
+        return Ok(());
+    }
     if node.identity.previous.contains(key) {
         // A newer key has already been used, so this one comes from a clone or from a restored
         // disk.
@@ -39,7 +43,11 @@ pub(crate) fn confirm_key(state: &mut State, id: &NodeId, key: &Digest) -> Resul
         return Err(Refusal::FactsChanged { what: msg::identity_key() });
     }
     let first = node.identity.next.as_ref().and_then(|next| next.device_key).filter(|_| state.wants_firmware_key(node));
-    let generation = state.change_node(id, |node| activate_next_key(&mut node.identity))?;
+    let forced_renewal = state.forced_renewal_after_next(node);
+    let generation = state.change_node(id, |node| {
+        node.identity.forced_renewal = forced_renewal;
+        activate_next_key(&mut node.identity)
+    })?;
     if let Some(proved) = first {
         bind_firmware_key(state, id, proved)?;
     }
@@ -73,11 +81,13 @@ fn activate_next_key(identity: &mut Identity) -> u64 {
         identity.previous.push(old);
         // The retained keys cover 5 days. A machine with an older key is unknown to the fleet and
         // needs approval.
-        if identity.previous.len() > PREVIOUS_KEYS_KEPT {
-            identity.previous.remove(0);
+        let oldest = identity.previous.iter().position(|key| !identity.forced_renewal.retired.contains(key));
+        if let Some(oldest) = oldest.filter(|_| identity.previous.len() > PREVIOUS_KEYS_KEPT) {
+            identity.previous.remove(oldest);
         }
         identity.generation += 1;
         identity.csr = next.csr;
+        identity.sealing_key = next.sealing_key;
         identity.certificate = next.certificate;
     }
     identity.generation
