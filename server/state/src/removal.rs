@@ -55,8 +55,15 @@ impl Node {
         self.maintenance.removal.as_ref().is_some_and(|removal| removal.stage > RemovalStage::Stop)
     }
 
+    /// Returns the step that follows the node's reboot. The removal of a worker does not wait until it is
+    /// Ready, which it may never be, because a CA rotation leaves it out.
+    pub(crate) fn step_after_reboot(&self) -> Step {
+        if self.maintenance.removal.is_some() && !self.is_control_plane() { Step::Held } else { Step::Returning }
+    }
+
     /// Queues the drain with which the node's removal begins.
     pub(crate) fn queue_removal_drain(&mut self, now_ms: u64) {
+        let after_reboot = self.step_after_reboot();
         let own = &mut self.maintenance;
         let Some(removal) = &own.removal else { return };
         own.request = Some(MaintenanceRequest {
@@ -69,6 +76,9 @@ impl Node {
         let has_failed = own.failure.take().is_some();
         match &mut own.cycle {
             Some(cycle) if cycle.is_ending() => cycle.skip_verification(now_ms),
+            Some(cycle) if cycle.step == Step::Returning && after_reboot == Step::Held => {
+                cycle.enter(Step::Held, now_ms);
+            }
             // A reboot or an update that is under way finishes first.
             Some(cycle) if cycle.is_at_work() && !has_failed && cycle.purpose != Purpose::Remove => {}
             Some(cycle) => {

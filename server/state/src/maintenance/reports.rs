@@ -50,9 +50,10 @@ impl State {
         if job.kind.removes_node() {
             return self.note_removal_job(job);
         }
+        let after_reboot = node.step_after_reboot();
         if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.step == Step::Working) {
             if job.kind == JobKind::Reboot {
-                cycle.enter(Step::Returning, now_ms);
+                cycle.enter(after_reboot, now_ms);
             } else if job.kind == JobKind::UpdateKubelet {
                 cycle.leave(now_ms);
             } else if job.kind == JobKind::Patch {

@@ -678,6 +678,16 @@ fn workers_that_are_down_after_failed_reboots_do_not_block_each_others_kubelet_r
 }
 
 #[test]
+fn removal_of_a_rebooting_worker_does_not_wait_for_the_keys_that_a_rotation_withholds_from_it() {
+    let reboot = [Op::Snapshot, Op::Reboot(WORKER, Urgency::Normal), Op::Tick(0), Op::Tick(4)];
+    let reinstall = [Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal), Op::Tick(0)];
+    let rotation = [Op::RotateCa(Mode::Compromised), Op::SlowBoots, Op::Tick(8), Op::Deliver(Delivery::InOrder)];
+    for delay in 0..3 {
+        run(&[&reboot[..], &reinstall, &[Op::Tick(delay)], &rotation].concat());
+    }
+}
+
+#[test]
 fn nodes_are_reinstalled_and_power_cycled_one_at_a_time_although_boots_are_slow() {
     for action in [PowerAction::Reinstall, PowerAction::Cycle] {
         for first in [0, WORKER] {
