@@ -176,7 +176,7 @@ pub struct RolloutOptions {
 
 impl RolloutOptions {
     /// Returns these options, using the value from `earlier` for each option that is not set. A loss of
-    /// quorum must be allowed anew by each command.
+    /// quorum is not inherited: each command must allow it.
     #[must_use]
     pub fn or(&self, earlier: &Self) -> Self {
         Self {

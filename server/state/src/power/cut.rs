@@ -149,7 +149,7 @@ impl State {
         let Some(view) = cluster.etcd.as_ref().filter(|view| view.is_current()) else {
             return Some(msg::quorum_is_unknown());
         };
-        // A member may still answer although its BMC was told to cut the power.
+        // A member may still respond after its BMC has accepted a power-off request.
         let stops =
             |node: &&Node| node.is_switched_off() || node.placement().is_some_and(|it| names.contains(&it.name));
         let stopped: Vec<_> =
