@@ -106,7 +106,11 @@ impl<T, U: Message + Default> Decoder for BoundedRequests<T, U> {
     }
 }
 
-fn decode_bounded<M: Message + Default>(buf: impl Buf, reads_max: usize) -> Result<M, Status> {
+/// Decodes a request with at most `reads_max` reads of tags, lengths and values.
+///
+/// # Errors
+/// Returns `INVALID_ARGUMENT` if the request is malformed, or names the field at which it needs more reads.
+pub fn decode_bounded<M: Message + Default>(buf: impl Buf, reads_max: usize) -> Result<M, Status> {
     let mut metered = Metered { buf, reads_left: reads_max + 1 };
     let decoded = M::decode(&mut metered);
     if metered.reads_left == 0 {
@@ -140,26 +144,5 @@ impl<B: Buf> Buf for Metered<B> {
     fn advance(&mut self, count: usize) {
         self.reads_left = self.reads_left.saturating_sub(1);
         self.buf.advance(count);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-    use crate::admin::v1::ApplyClusterRequest;
-
-    #[test]
-    fn request_is_decoded_unchanged_or_refused_wherever_its_reads_run_out() {
-        let pools = json!([{ "name": "n".repeat(300), "count": 300, "kubelet": { "a": [1.5, { "b": "c" }] } }, {}]);
-        let spec = Some(serde_json::from_value(json!({ "pools": pools })).unwrap());
-        let request = ApplyClusterRequest { spec, token_ttl_seconds: u64::MAX, ..Default::default() };
-        let decode = |max| decode_bounded::<ApplyClusterRequest>(request.encode_to_vec().as_slice(), max);
-        let needed = (0..).find(|max| decode(*max).is_ok()).unwrap();
-        assert_eq!(decode(needed).unwrap(), request);
-        (0..needed).for_each(|max| assert!(decode(max).unwrap_err().message().contains("exceeds the limit")));
-        let message = decode(needed / 2).unwrap_err().message().to_owned();
-        assert!(message.starts_with("ApplyClusterRequest.spec: "), "{message}");
     }
 }

@@ -42,6 +42,7 @@ pub mod tunnel;
 mod verdict;
 
 pub use admin_client::AdminClient;
+pub use codec::decode_bounded;
 pub use job_input::{convert, decode_argument, encode_argument};
 pub use json::{FactsJson, Json, PreflightJson, Struct};
 pub use service::RpcFuture;

@@ -93,21 +93,3 @@ impl MachineState {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn commands_are_kept_apart_from_prose() {
-        let fix = "`uptime`; on the machine: `df -h`, `df -i`; otherwise wait.";
-        let problem = Problem::new(Kind::Failed, "", "", "", fix);
-        let steps: Vec<_> = problem.fix.iter().map(|step| (step.text.as_str(), step.commands.join("|"))).collect();
-        assert_eq!(
-            steps,
-            [("", "uptime".into()), ("on the machine", "df -h|df -i".into()), ("otherwise wait", String::new())]
-        );
-        assert_eq!(problem.fix_line(), "uptime; on the machine: df -h; df -i; otherwise wait");
-        assert_eq!(FixStep::parse(""), []);
-    }
-}

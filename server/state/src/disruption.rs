@@ -173,7 +173,7 @@ impl Rule {
 /// Returns the rules that must hold for `disruption` to start with these overrides, in order.
 pub fn rules(disruption: Disruption, overrides: &[Override]) -> impl Iterator<Item = Rule> {
     let all = Rule::VARIANTS.iter().copied();
-    #[cfg(any(test, feature = "testing"))]
+    #[cfg(feature = "testing")]
     let all = all.filter(|rule| !crate::testing::Safeguard::Rule(*rule).is_removed());
     all.filter(move |rule| {
         rule.disruptions().contains(&disruption) && !rule.overrides().iter().any(|it| overrides.contains(it))

@@ -115,16 +115,3 @@ impl fmt::Debug for NodeId {
         f.write_str(&self.text)
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn node_ids_are_ordered_like_their_strings() {
-        let texts = ["", "\0", "a", "a\0", "a\0b", "ab", "b", "12345678", "12345678\0", "123456789", "1234567é", "é"];
-        for (one, other) in texts.iter().flat_map(|one| texts.map(|other| (*one, other))) {
-            assert_eq!(NodeId::from(one).cmp(&other.into()), one.cmp(other), "{one:?} and {other:?}");
-        }
-    }
-}

@@ -74,7 +74,7 @@ pub mod servers;
 mod size_limit;
 mod snapshot;
 mod state;
-#[cfg(any(test, feature = "testing"))]
+#[cfg(feature = "testing")]
 #[allow(
     missing_docs,
     clippy::missing_panics_doc,

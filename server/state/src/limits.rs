@@ -259,24 +259,3 @@ pub fn network(from: IpAddr) -> IpAddr {
 pub fn clip(text: &str) -> String {
     clip_to(text, TEXT_MAX)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ipv6_clients_are_grouped_by_their_64_bit_network_prefix() {
-        for (from, counted) in
-            [("192.0.2.7", "192.0.2.7"), ("::ffff:192.0.2.7", "192.0.2.7"), ("2001:db8:1:2:3:4:5:6", "2001:db8:1:2::")]
-        {
-            assert_eq!(network(from.parse().unwrap()), counted.parse::<IpAddr>().unwrap());
-        }
-    }
-
-    #[test]
-    fn text_is_truncated_at_character_boundary() {
-        assert_eq!(clip_to("aé", 2), "a");
-        assert_eq!(clip_to("aé", 3), "aé");
-        assert_eq!(clip(&"é".repeat(TEXT_MAX)).len(), TEXT_MAX);
-    }
-}

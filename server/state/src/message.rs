@@ -261,32 +261,3 @@ data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, 
 data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
 data!("{}": crate::operation::Kind, crate::power::record::PowerState);
 data!("{:?}": LinkCondition, UserRole);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn message_is_serialized_as_a_code_with_arguments_instead_of_as_text() {
-        let message = msg::detail(&"w1", &Message::user_reason_or("bad disk", msg::removed_by_user()));
-        let stored = serde_json::to_string(&message).unwrap();
-        assert_eq!(stored, r#"["detail",["w1","bad disk"]]"#);
-        let read: Message = serde_json::from_str(&stored).unwrap();
-        assert_eq!(read.to_string(), "w1: bad disk");
-        assert_eq!(Message::user_reason_or("", msg::removed_by_user()), msg::removed_by_user());
-    }
-
-    #[test]
-    fn unknown_code_is_rendered_with_its_arguments() {
-        let read: Message = serde_json::from_str(r#"["from_the_future",["a","b"]]"#).unwrap();
-        assert_eq!(read.to_string(), "from_the_future(a, b)");
-    }
-
-    #[test]
-    fn message_arguments_are_truncated_and_long_lists_are_abbreviated() {
-        let long = msg::quote(&"cause", &"x".repeat(2 * limits::TEXT_MAX));
-        assert_eq!(long.quoted_text().map(str::len), Some(limits::TEXT_MAX));
-        assert_eq!(long.to_string().len(), limits::TEXT_MAX);
-        assert!(Message::list(0..LIST_MAX + 2).to_string().ends_with("62, 63 and 2 more"));
-    }
-}

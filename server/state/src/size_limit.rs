@@ -137,14 +137,3 @@ impl io::Write for ByteCounter {
         Ok(())
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn computed_size_of_a_command_equals_the_length_of_its_json_encoding() {
-        let command = Command::from(crate::command::LockNode { node: "n".into(), reason: "\"é\n".repeat(400) });
-        assert_eq!(bytes_of(&command), serde_json::to_vec(&command).unwrap().len() as u64);
-    }
-}

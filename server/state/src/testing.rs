@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    Bytes, ClusterId, Digest, FleetId, NodeId, NodeName, NodeTokens, Sealed, State, TokenId,
+    Bytes, Change, ClusterId, Digest, FleetId, Message, NodeId, NodeName, NodeTokens, Sealed, State, TokenId,
     command::{
         ApproveNode, CreateCluster, CreateEnrolmentToken, CreateFleet, Enrol, JobOutcome, MintBootstrapToken,
         RecordHello,
     },
     facts::{Facts, Preflight, Selector},
+    message::msg,
     record::{
         Admission, Attachment, CaCertificate, ClusterSpec, CsrApproval, EtcdMember, JobKinds, KeyAlgorithm, Kubernetes,
         Origin, Pool, Purpose, Role, SealedSecret,
@@ -17,6 +18,17 @@ use crate::{
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use sha2::{Digest as _, Sha256};
+
+/// Returns the variable `TEST_SEED`, with which `tests/run` gives each round of a random test a new
+/// seed.
+///
+/// # Panics
+/// Panics if the variable is not a number.
+#[must_use]
+#[expect(clippy::disallowed_methods, reason = "only tests call it")]
+pub fn seed() -> Option<u64> {
+    std::env::var("TEST_SEED").ok().map(|text| text.parse().expect("TEST_SEED must be a number"))
+}
 
 /// The timestamp of every command, in Unix milliseconds.
 pub const NOW_MS: u64 = 1_800_000_000_000;
@@ -247,4 +259,36 @@ impl Safeguard {
     pub(crate) fn is_removed(self) -> bool {
         REMOVED.get() == Some(self)
     }
+}
+
+/// Returns the size that the state counts for a command, in bytes.
+pub fn bytes_of(command: &crate::Command) -> u64 {
+    crate::size_limit::bytes_of(command)
+}
+
+/// Returns the message for a node that a user has removed. `reason` can be empty.
+pub fn removal_message(node: &str, reason: &str) -> Message {
+    msg::detail(&node, &Message::user_reason_or(reason, msg::removed_by_user()))
+}
+
+/// Returns a message that quotes untrusted text.
+pub fn quoting_message(text: &str) -> Message {
+    msg::quote(&"cause", &text)
+}
+
+/// Returns a message that lists the numbers below `count`.
+pub fn list_message(count: usize) -> Message {
+    Message::list(0..count)
+}
+
+/// Checks only the virtual IP of a cluster file.
+pub fn check_virtual_ip_is_free(state: &State, spec: &ClusterSpec) -> Result<(), crate::Refusal> {
+    state.check_virtual_ip_is_free(spec)
+}
+
+/// Returns `change` and the changes that it causes for the peers of a virtual IP.
+pub fn with_virtual_ip_peers(state: &mut State, change: Change) -> Vec<Change> {
+    state.changes = vec![change];
+    state.notify_virtual_ip_peers();
+    std::mem::take(&mut state.changes)
 }

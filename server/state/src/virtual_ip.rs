@@ -6,8 +6,6 @@
 
 pub(crate) mod commands;
 pub(crate) mod messages;
-#[cfg(test)]
-mod tests;
 
 use std::{collections::BTreeSet, net::IpAddr};
 

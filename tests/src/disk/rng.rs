@@ -6,14 +6,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub struct SeededRng(u64);
 
 impl SeededRng {
-    /// Creates a generator seeded from `POWER_CUT_SEED`, or else from the clock, and prints the
+    /// Creates a generator seeded from `TEST_SEED`, or else from the clock, and prints the
     /// seed.
     #[allow(clippy::new_without_default, reason = "a default would hide that the seed is random")]
     #[must_use]
     pub fn new() -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.subsec_nanos());
-        let seed = std::env::var("POWER_CUT_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(u64::from(now));
-        println!("POWER_CUT_SEED={seed}");
+        let seed = muster_state::testing::seed().unwrap_or(u64::from(now));
+        println!("TEST_SEED={seed}");
         Self(seed)
     }
 

@@ -5,7 +5,7 @@
 //! data, or also a random part of the unsynced data. After a restart, every acknowledged token must
 //! be listed.
 //!
-//! `FLEET_POWER_CUTS=1000` sets the number of cuts. `POWER_CUT_SEED` reproduces a run's random
+//! `FLEET_POWER_CUTS=1000` sets the number of cuts. `TEST_SEED` reproduces a run's random
 //! choices.
 
 use anyhow::Result;

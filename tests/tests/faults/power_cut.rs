@@ -4,7 +4,7 @@
 //! data was synced. It loses power at a random moment, or at each fsync in turn, and restarts from
 //! the surviving data. See [`Cut`] for the 2 kinds of cut.
 //!
-//! `POWER_CUTS` sets the number of cuts, and `POWER_CUT_SEED` reproduces a run. The planted bugs
+//! `POWER_CUTS` sets the number of cuts, and `TEST_SEED` reproduces a run. The planted bugs
 //! `NoFsync`, `NoDirectoryFsync` and `EarlyAck` make these tests fail.
 
 use std::collections::BTreeSet;

@@ -385,3 +385,15 @@ fn no_package_has_default_features() {
         assert_eq!(default, None, "{}", file.path);
     }
 }
+
+#[test]
+fn library_whose_unit_tests_are_turned_off_has_none() {
+    let files = all();
+    let is_turned_off = |manifest: &&SourceFile| manifest.text.contains("[lib]\ntest = false");
+    let packages = files.iter().filter(is_turned_off).filter_map(|file| file.path.strip_suffix("Cargo.toml"));
+    let sources: Vec<String> = packages.map(|package| format!("{package}src/")).collect();
+    assert!(!sources.is_empty());
+    for file in files.iter().filter(|file| sources.iter().any(|source| file.path.starts_with(source))) {
+        assert!(!file.text.contains("#[cfg(test)]"), "the tests in {} never run; move them to tests/", file.path);
+    }
+}

@@ -13,7 +13,7 @@ use muster_tests::{
 };
 
 /// The procedures that run against one fleet, in order, as pages of the manual and their sections.
-/// The restore of a cluster needs real Kubernetes, so `tests/lab/restore.sh` runs it.
+/// The restore of a cluster needs real Kubernetes, so the lab `disaster-recovery.sh` runs it.
 const PROCEDURES: [(&str, &str); 11] = [
     ("troubleshooting/diagnostics.md", "Check the fleet"),
     ("admin/backup.md", "Take and verify a backup"),

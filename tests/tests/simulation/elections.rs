@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 /// second.
 fn run_with_voters<T>(voters: u64, test: impl AsyncFnOnce(&Group) -> T) -> T {
     let _alone = cfg!(feature = "planted-bugs").then(super::lock_planted_bug);
-    let seed = super::setting("SIMULATION_FIRST", 0);
+    let seed = muster_state::testing::seed().unwrap_or(0);
     script(&Plan { seed, voters, learners: 0, snapshot_every: 200, clients: Vec::new(), faults: Vec::new() }, test)
 }
 

@@ -2,8 +2,8 @@
 //! applied twice, responses must be linearizable, all servers must end with byte-identical state,
 //! and the group must recover promptly.
 //!
-//! Run one seed with `SIMULATION_FIRST=4711 SIMULATION_SEEDS=1 cargo test --workspace --test
-//! simulation`, or thousands with `tests/run simulation-1`. A failing seed is saved in
+//! Run one seed with `TEST_SEED=4711 SIMULATION_SEEDS=1 cargo test --workspace --test
+//! simulation`, or new ones with `tests/run raft`. A failing seed is saved in
 //! `target/simulation`. Copy its `.json` file to `tests/vectors/simulation` to make it a regression
 //! test.
 
@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use muster_state::planted::{Bug, plant, requested};
+use muster_state::testing::seed;
 use muster_tests::simulation::campaign::{self, Record};
 use muster_tests::simulation::{Outcome, Plan, run};
 
@@ -49,7 +50,7 @@ fn describe(failed: &[Outcome]) -> String {
 
 #[test]
 fn replicated_state_stays_consistent_under_randomly_generated_faults() {
-    check_seeds(setting("SIMULATION_FIRST", 0), setting("SIMULATION_SEEDS", SEEDS));
+    check_seeds(seed().unwrap_or(0), setting("SIMULATION_SEEDS", SEEDS));
 }
 
 #[test]
@@ -71,7 +72,7 @@ fn check_seeds(first: u64, count: u64) {
 #[ignore = "e2e: slow"]
 fn same_seed_produces_identical_run() {
     let _lock = lock_planted_bug();
-    let first = setting("SIMULATION_FIRST", 1_000_000);
+    let first = seed().unwrap_or(1_000_000);
     for seed in first..first + setting("SIMULATION_DUPLICATES", 4) {
         let plan = Plan::of(seed);
         let (one, other) = (run(&plan), run(&plan));

@@ -361,7 +361,7 @@ async fn resumed_join_runs_only_the_remaining_kubeadm_phases() {
     assert_eq!(given_up, [RESET]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn command_arguments_never_contain_secrets() {
     for kind in JobKind::ALL.iter().copied().filter(|kind| *kind != JobKind::WaitReady) {
         let host = Arc::new(FakeHost { members: Mutex::new(vec![mk_members(false)]), ..FakeHost::default() });

@@ -182,7 +182,7 @@ impl Cluster {
 impl State {
     /// Returns whether `node` is known not to work. A silent agent alone shows nothing.
     pub(crate) fn readiness(&self, cluster: &Cluster, node: &Node) -> Readiness {
-        #[cfg(any(test, feature = "testing"))]
+        #[cfg(feature = "testing")]
         if crate::testing::Safeguard::NotReadyOverride.is_removed() {
             return Readiness::Ready;
         }

@@ -67,7 +67,7 @@ impl State {
 
     /// Returns why the task must no longer cut its machine's power.
     pub(super) fn why_cut_is_obsolete(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        #[cfg(any(test, feature = "testing"))]
+        #[cfg(feature = "testing")]
         if crate::testing::Safeguard::Reason.is_removed() {
             return None;
         }
@@ -139,7 +139,7 @@ impl State {
 
     /// Returns why etcd is not known to keep its quorum while all these machines are off.
     pub(super) fn why_quorum_needs(&self, cluster: &Cluster, names: &BTreeSet<&NodeName>) -> Option<Message> {
-        #[cfg(any(test, feature = "testing"))]
+        #[cfg(feature = "testing")]
         if crate::testing::Safeguard::EtcdAnswer.is_removed() {
             return None;
         }

@@ -39,7 +39,7 @@ fn is_verifying_return(node: &Node) -> bool {
 impl State {
     /// Gives the name `successor` the place of the node `id`, which is being taken out of service.
     pub(crate) fn hold_place(&mut self, id: &NodeId, successor: &NodeName, cause: Absence) {
-        #[cfg(any(test, feature = "testing"))]
+        #[cfg(feature = "testing")]
         if crate::testing::Safeguard::Place.is_removed() {
             return;
         }

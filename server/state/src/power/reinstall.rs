@@ -68,7 +68,7 @@ impl State {
     }
 
     fn turn_blocker(&self, task: Task<'_>, node: &Node) -> Option<Message> {
-        #[cfg(any(test, feature = "testing"))]
+        #[cfg(feature = "testing")]
         if crate::testing::Safeguard::ReinstallTurn.is_removed() {
             return None;
         }

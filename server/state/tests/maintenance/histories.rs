@@ -441,9 +441,10 @@ impl History {
 #[expect(clippy::disallowed_methods, reason = "how long the test runs")]
 fn maintenance_respects_disruption_limits_and_finishes_under_random_event_sequences() {
     let histories = std::env::var("MAINTENANCE_HISTORIES").map_or(3_000, |count| count.parse().expect("a number"));
+    let first = muster_state::testing::seed().unwrap_or(0);
     // Regression seed: a cycle started in the same plan that ended an upgrade, while a machine was
     // skipped.
-    for seed in (0..histories).chain([10_941]) {
+    for seed in (first..first + histories).chain([10_941]) {
         let mut history = History::new(seed);
         let played = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| history.play()));
         assert!(played.is_ok(), "history {seed}: {:?}", history.view);

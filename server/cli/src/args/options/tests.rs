@@ -1,6 +1,7 @@
 //! Tests of every command with every global option.
 
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use super::*;
 
@@ -8,8 +9,8 @@ fn parse_line(line: &str) -> Result<Cli, clap::Error> {
     parse(line.split_whitespace())
 }
 
-/// Returns the help examples as (command name, command line) pairs. Every command has at least one.
-fn examples() -> Vec<(String, String)> {
+/// The help examples as (command name, command line) pairs. Every command has at least one.
+static EXAMPLES: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     let example = |line: &str| {
         let words: Vec<&str> = line.split_whitespace().take_while(|word| !["|", ">", "#"].contains(word)).collect();
         let matches = definition().get_matches_from(&words);
@@ -17,7 +18,7 @@ fn examples() -> Vec<(String, String)> {
         (path.map(|(name, _)| name).collect::<Vec<_>>().join(" "), words.join(" "))
     };
     include_str!("../examples.txt").lines().map(example).collect()
-}
+});
 
 /// Asserts that exactly the `expected` commands have an example that accepts `option` (or rejects
 /// it, if `is_accepted` is false).
@@ -32,8 +33,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
         }
     };
     let repeats = |line: &str| line.contains(flag) || (flag == "--output" && line.contains(" -o "));
-    let all = examples();
-    let found = all.iter().filter(|(_, line)| !repeats(line) && has_outcome(line)).map(|(name, _)| name.as_str());
+    let found = EXAMPLES.iter().filter(|(_, line)| !repeats(line) && has_outcome(line)).map(|(name, _)| name.as_str());
     let expected: BTreeSet<&str> = expected.split(',').map(str::trim).collect();
     assert_eq!(found.collect::<BTreeSet<_>>(), expected, "{option}");
 }

@@ -152,11 +152,12 @@ fn observe_nodes(model: &mut Model) {
     }
 }
 
-/// Checks every fault at every injection point, and every 41st pair of faults.
+/// Checks every fault at every injection point, and every 41st pair of faults. `TEST_SEED` shifts that sample.
 /// `JOIN_MODEL_STRIDE=1` checks all pairs, which takes about 1 hour.
 #[expect(clippy::disallowed_methods, reason = "the variable selects how much a test checks")]
 fn explore(size: (usize, usize)) {
-    let stride = std::env::var("JOIN_MODEL_STRIDE").map_or(41, |text| text.parse().unwrap());
+    let stride: usize = std::env::var("JOIN_MODEL_STRIDE").map_or(41, |text| text.parse().unwrap());
+    let offset = usize::try_from(muster_state::testing::seed().unwrap_or(0)).unwrap() % stride;
     let faults_from = |first: usize, end: usize| (first..end).flat_map(|at| Fault::ALL.map(|fault| (at, fault)));
     for kubeadm in [Kubeadm::Phased, Kubeadm::Whole, Kubeadm::KubeletFirst] {
         for has_ca_key in [true, false] {
@@ -167,7 +168,7 @@ fn explore(size: (usize, usize)) {
                 // Recovery from the first fault passes additional injection points.
                 for second in faults_from(first.0, scenario.check(&initial, &[first])) {
                     pairs += 1;
-                    if pairs.is_multiple_of(stride) {
+                    if pairs % stride == offset {
                         scenario.check(&initial, &[first, second]);
                     }
                 }

@@ -1,9 +1,13 @@
-use super::*;
-use crate::{
-    NodeId,
+//! Tests of the keepalived configuration of each control plane, and of the virtual IP's condition.
+
+use std::collections::BTreeSet;
+
+use muster_cluster::virtual_ip::{Instance, Status};
+use muster_state::{
+    Change, NodeId, State,
     facts::Preflight,
-    record::{Attachment, Job},
-    testing::{self, CLUSTER},
+    record::{Attachment, Cluster, Job, JobKind, JobState},
+    testing::{self, CLUSTER, check_virtual_ip_is_free},
 };
 
 const VIP: &str = "192.0.2.100";
@@ -35,7 +39,8 @@ fn desired(state: &State, id: &NodeId) -> Option<Instance> {
 /// Stores the report of an agent that has applied its configuration.
 fn report(state: &mut State, id: &NodeId, number: u8, held: bool) {
     let instance = desired(state, id).unwrap();
-    let was_running = status(&state.nodes[id], instance.address).is_some_and(|own| own.running);
+    let mut reported = state.nodes[id].preflight.iter().flat_map(|preflight| &preflight.virtual_ips);
+    let was_running = reported.any(|own| own.address == instance.address && own.running);
     let own = Status {
         source: Some([192, 0, 2, number].into()),
         peers: instance.peers,
@@ -136,18 +141,19 @@ fn reported_address_is_not_given_to_a_node_without_one_and_does_not_block_anothe
     state.nodes.get_mut(&liar).unwrap().preflight = Some(Preflight { virtual_ips, ..Preflight::default() });
     let mut other = Cluster { id: "other".into(), ..cluster(&mk_state()).clone() };
     other.spec.name = "other".to_owned();
-    assert_eq!((desired(&state, &honest), state.check_virtual_ip_is_free(&other.spec)), (None, Ok(())));
+    assert_eq!((desired(&state, &honest), check_virtual_ip_is_free(&state, &other.spec)), (None, Ok(())));
     // Not even a former address of the cluster comes back once another cluster has it.
     state.clusters.get_mut(&CLUSTER.into()).unwrap().former_virtual_ips.insert(VIP.parse().unwrap());
     state.clusters.insert(other.id.clone(), other.clone());
     assert_eq!([&liar, &honest].map(|id| desired(&state, id)), [None, None]);
-    assert_eq!(state.check_virtual_ip_is_free(&other.spec), Ok(()));
+    assert_eq!(check_virtual_ip_is_free(&state, &other.spec), Ok(()));
 }
 
 #[test]
 fn new_control_plane_gets_a_former_virtual_ip_that_is_still_the_endpoint() {
     let (mut state, ..) = mk_pair();
-    let update = crate::command::UpdateCluster::new(CLUSTER.into(), cluster(&state).revision, testing::mk_spec());
+    let update =
+        muster_state::command::UpdateCluster::new(CLUSTER.into(), cluster(&state).revision, testing::mk_spec());
     state.apply_command(testing::NOW_MS, update).unwrap();
     let third = add(&mut state, 3, JobKind::JoinWhole, JobState::Done);
     assert_eq!(desired(&state, &third).unwrap().address.to_string(), VIP);
@@ -157,17 +163,15 @@ fn new_control_plane_gets_a_former_virtual_ip_that_is_still_the_endpoint() {
 fn two_clusters_cannot_have_the_same_virtual_ip() {
     let state = mk_state();
     let mut spec = cluster(&state).spec.clone();
-    assert_eq!(state.check_virtual_ip_is_free(&spec), Ok(()));
+    assert_eq!(check_virtual_ip_is_free(&state, &spec), Ok(()));
     spec.name = "other".to_owned();
-    assert!(crate::command::CreateCluster::check(&spec, &state).is_err());
+    assert!(muster_state::command::CreateCluster::check(&spec, &state).is_err());
     spec.kubernetes.virtual_ip = "192.0.2.101".to_owned();
-    assert_eq!(crate::command::CreateCluster::check(&spec, &state), Ok(()));
+    assert_eq!(muster_state::command::CreateCluster::check(&spec, &state), Ok(()));
 }
 
 #[test]
 fn change_to_one_control_plane_notifies_the_others() {
     let (mut state, first, second) = mk_pair();
-    state.changes = vec![Change::Node(first)];
-    state.notify_virtual_ip_peers();
-    assert!(state.changes.contains(&Change::Node(second)));
+    assert!(testing::with_virtual_ip_peers(&mut state, Change::Node(first)).contains(&Change::Node(second)));
 }
