@@ -12,7 +12,7 @@ verify:
 test:
     cargo test --workspace
 
-# List the shards, or run some: NAME..., --oldest or --feature NAME. Running needs root.
+# List the shards, or run some: NAME..., --changed or --feature NAME. Running needs root.
 shards *arguments:
     tests/run {{arguments}}
 

@@ -44,7 +44,7 @@ set_up_kubectl() {
 # Saves the result of the first try to apply the add-on as $WORK/outcome. Fails until then.
 addon_outcome() { muster get clusters lab -o json | jq -er '.addons[0].phase | select(. != "Pending") | if . == "Failed" then . else "Applied" end' >"$WORK/outcome"; }
 install_network_plugin() {
-  sed "s|PAUSE_IMAGE|$(image pause)|" "$HERE/manifest-features.yaml" >"$WORK/plugin.yaml"
+  sed "s|PAUSE_IMAGE|$(image pause)|" "$HERE/fixtures/manifest-features.yaml" >"$WORK/plugin.yaml"
   echo '  addons: [{ name: plugin, files: [network-plugin.yaml, plugin.yaml] }]' >>"$WORK/cluster.yaml"
   muster cluster apply -f "$WORK/cluster.yaml"
   RETRY_INTERVAL=0.1 retry 120 addon_outcome

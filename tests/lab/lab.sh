@@ -14,6 +14,8 @@ SERVER_ADDRESS=192.0.2.2
 CONTROL_PLANE=n1
 # Background processes of the test, which end with it.
 BACKGROUND=()
+# A command that replaces the test after its lab has ended. sections.sh continues with it after a failure.
+NEXT_RUN=()
 
 # shellcheck source=tests/common.sh
 . "$TOP/tests/common.sh"
@@ -63,7 +65,7 @@ background() {
   BACKGROUND+=($!)
 }
 # Serves 192.0.2.1:6443 from the API servers of n1 to n3.
-start_balancer() { background "$HERE/balancer.py" 2>>"$WORK/balancer.log"; }
+start_balancer() { background "$HERE/fixtures/balancer.py" 2>>"$WORK/balancer.log"; }
 # Runs FUNCTION for each argument in parallel.
 for_each() { # FUNCTION ARGUMENT…
   local argument job jobs=()
@@ -271,13 +273,13 @@ check_approvals() {
   check "automatic CSR approval is off" "$(kubectl get clusterrolebindings -o name | grep -ci autoapprove)" 0
 }
 
-observer() { in_lab "$HERE/observer.py" "$1" "$WORK/observer" "${@:2}"; }
+observer() { in_lab "$HERE/fixtures/observer.py" "$1" "$WORK/observer" "${@:2}"; }
 has_initialised() {
   node exec "$CONTROL_PLANE" sh -c '[ -e /etc/kubernetes/admin.conf ] && ! pgrep -x kubeadm' && kubectl -n kube-system get service kube-dns
 }
 set_up_observer() {
   local directory=$WORK/observer
-  sed "s|TOOLS_IMAGE|$(tools_image)|" "$HERE/observer.yaml" | kubectl apply --server-side --validate=false -f - &&
+  sed "s|TOOLS_IMAGE|$(tools_image)|" "$HERE/fixtures/observer.yaml" | kubectl apply --server-side --validate=false -f - &&
     kubectl -n observer create token observer --duration 24h >"$directory/token" &&
     node exec "$CONTROL_PLANE" sh -c 'cat /etc/kubernetes/*/ca.crt' >"$directory/ca.crt" &&
     node exec "$CONTROL_PLANE" sed -n 's/^ *server: //p' /etc/kubernetes/admin.conf | sed 's/k8s\.prod/192.0.2.11/' >"$directory/server"
@@ -288,7 +290,7 @@ start_observer() {
   mkdir "$WORK/observer"
   (
     until [ -e "/run/muster-lab/$CONTROL_PLANE" ] && has_initialised && set_up_observer; do sleep 1; done >/dev/null 2>&1
-    exec nice -n -20 nsenter --net=/run/netns/muster-lab "$HERE/observer.py" run "$WORK/observer" 2>"$WORK/observer/errors"
+    exec nice -n -20 nsenter --net=/run/netns/muster-lab "$HERE/fixtures/observer.py" run "$WORK/observer" 2>"$WORK/observer/errors"
   ) 8>&- &
   OBSERVER=$!
 }
@@ -361,6 +363,12 @@ cleanup() {
   kill "${BACKGROUND[@]}" "$OBSERVER" 2>/dev/null
   if [ "$status" = 0 ] || [ -z "${KEEP:-}" ]; then node end; fi
   if [ "$status" = 0 ]; then rm -r "$WORK"; else rm -f "$WORK"/*.deb; fi
+  if [ "${#NEXT_RUN[@]}" -gt 0 ] && [ -z "${KEEP:-}" ]; then
+    section "a new cluster for the remaining sections"
+    trap - TERM INT
+    EARLIER_LOGS="${EARLIER_LOGS:-} $WORK/logs" exec "${NEXT_RUN[@]}" 8>&-
+  fi
+  [ -z "${EARLIER_LOGS:-}" ] || die "earlier sections have failed; logs:$EARLIER_LOGS"
   exit "$status"
 }
 
@@ -379,4 +387,4 @@ start_observer
 trap cleanup EXIT
 trap 'exit 143' TERM INT
 build_packages
-sed "s|TOOLS_IMAGE|$(tools_image)|" "$HERE/network-plugin.yaml" >"$WORK/network-plugin.yaml"
+sed "s|TOOLS_IMAGE|$(tools_image)|" "$HERE/fixtures/network-plugin.yaml" >"$WORK/network-plugin.yaml"

@@ -6,9 +6,11 @@ set_up_cluster() { # CONTROL-PLANE…
   local name
   section "form the cluster"
   machines "$@" n4
+  # A file of the OS image, which Muster must never delete.
+  node exec n4 install -D /dev/null /etc/cni/net.d/99-image.txt
   serve
   write_encryption one
-  cp "$HERE/restore.yaml" "$WORK/cluster.yaml"
+  cp "$HERE/fixtures/restore.yaml" "$WORK/cluster.yaml"
   edit_spec "encryption | ${SPEC:-.}"
   cp "$WORK/cluster.yaml" "$WORK/given.yaml"
   apply "$WORK/given.yaml"
@@ -40,6 +42,11 @@ pending_id() { # HOST
   muster get nodes -o json |
     jq -er --arg host "\"$1\"" '.items[] | select(.phase == "PendingApproval" and (.name // "") == "" and (.facts | tostring | contains($host))) | .id'
 }
+
+# Boots an empty machine, whose agent then waits for approval.
+empty_machine() { machine "$1"; no_token "$1"; agent "$1"; retry 60 pending_id "$1"; }
+pending_ids() { local host; for host; do pending_id "$host"; done | paste -sd,; }
+destroy() { node down "$1"; }
 
 back_up_fleet() { rm -f "$WORK/fleet.muster"; muster backup "$WORK/fleet.muster" --key-file "$WORK/backup.key"; }
 # Replaces the server with one from `back_up_fleet`.

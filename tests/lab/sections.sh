@@ -6,6 +6,7 @@
 . "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 for name; do is_among "$name" "${SECTIONS[@]}" || usage; done
 SELECTED=" ${*:-${SECTIONS[*]}} "
+REMAINING=$SELECTED SCRIPT=$(realpath "$0")
 is_selected() { [[ $SELECTED == *" $1 "* ]]; } # SECTION
 
 # Runs a command in a subshell that ends at the first error, and sets SECTION_STATUS. A caller's `||` or `if` would turn off errexit.
@@ -21,24 +22,23 @@ run_isolated() { # COMMAND…
   set -e
 }
 
-# Runs the function `test_NAME` of each selected section, in the order of SECTIONS. If one ends early, the cluster file is reverted, and
-# RECOVER prepares the cluster for the next.
-run_sections() { # [RECOVER]
-  local name start times=()
+run_section() { "test_$1"; } # SECTION
+
+# Runs each selected section, in the order of SECTIONS. A failed one ends this lab, which keeps its logs, and the test starts again with
+# the remaining sections. VARIANT_ARGUMENTS precede them.
+run_sections() {
+  local name start
+  [ ! -e "$WORK/failed" ] || die "a check has failed before the next section"
   for name in "${SECTIONS[@]}"; do
     is_selected "$name" || continue
     section "$name"
-    start=$SECONDS
+    start=$SECONDS REMAINING=${REMAINING/ $name / }
     cp "$WORK/cluster.yaml" "$WORK/before-section.yaml"
-    run_isolated "test_$name"
-    check "$name ran to its end" "$SECTION_STATUS" 0
-    if [ "$SECTION_STATUS" != 0 ]; then
-      muster status || true
-      unhealthy_conditions || true
-      cp "$WORK/before-section.yaml" "$WORK/cluster.yaml"
-      run_isolated "${1:-true}"
-    fi
-    times+=("$name $((SECONDS - start)) s;")
+    run_isolated run_section "$name"
+    check "$name ran to its end, after $((SECONDS - start)) s" "$SECTION_STATUS" 0
+    [ -e "$WORK/failed" ] || continue
+    # shellcheck disable=SC2034,SC2206 # for lab.sh; one word per section
+    [ -z "${REMAINING// /}" ] || NEXT_RUN=("$SCRIPT" "${VARIANT_ARGUMENTS[@]}" $REMAINING)
+    die "the section $name has failed"
   done
-  echo "sections: ${times[*]}"
 }

@@ -73,6 +73,7 @@ workload() { # NAME REPLICAS ALLOWED [NODE]: ALLOWED of its Pods may be unavaila
     kubectl apply -f - >/dev/null
   kubectl rollout status "deployment/$1" --timeout 3m | tail -n 1
 }
+delete_workloads() { kubectl delete deployments,daemonsets,poddisruptionbudgets --all --cascade=foreground --timeout 1m >/dev/null; }
 
 serve_repository() { background python3 -m http.server --bind 192.0.2.1 --directory "$WORK/repository" 8000 >"$WORK/files.log" 2>&1; }
 # Publishes an apt repository in upstream's layout through `serve_repository`, and sets REPOSITORY to the cluster file's value for it.

@@ -1,5 +1,5 @@
-//! Tests with control-plane files in a temporary directory. tests/lab/run.sh and tests/lab/renew.sh
-//! cover real kubeadm and running components.
+//! Tests with control-plane files in a temporary directory. tests/lab/features/joins/run.sh and
+//! tests/lab/features/certificates/renew.sh cover real kubeadm and running components.
 
 use std::future::pending;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Runs the job with the real tools on loop devices. Only sysfs is made up, because loop devices
 //! are never candidates. mdadm is a script, because many kernels for CI lack MD;
-//! tests/lab/real-rack.sh runs the real one.
+//! tests/lab/features/network-boot/real-rack.sh runs the real one.
 
 use std::fs::{self, File};
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};

@@ -1,5 +1,5 @@
-//! Tests for step order, rollback and interruption on a simulated machine. tests/lab/upgrade.sh
-//! covers the real binaries.
+//! Tests for step order, rollback and interruption on a simulated machine.
+//! tests/lab/features/upgrades/upgrade.sh covers the real binaries.
 
 mod configuration_changes;
 mod credentials;

@@ -1,5 +1,5 @@
-//! Tests for image removal after a reboot. `tests/lab/matrix.sh` covers a power loss with real
-//! containerd.
+//! Tests for image removal after a reboot. `tests/lab/features/joins/matrix.sh` covers a power loss
+//! with real containerd.
 
 use super::*;
 use crate::preflight::Requirements;

@@ -1,5 +1,5 @@
 //! Tests for the `install-software` job, and for upgrades of the software that it installed.
-//! tests/lab/bundle.sh covers the real binaries.
+//! tests/lab/features/bundles/bundle.sh covers the real binaries.
 
 use std::collections::BTreeMap;
 

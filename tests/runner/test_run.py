@@ -1,0 +1,163 @@
+"""Tests tests/run in a small repository, and what it selects in this one. Run with: python3 -B -m unittest discover -s tests"""
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from .check import check_inputs
+from .records import read_passes
+from .shards import TOP, Catalogue, source_files
+
+SHARDS = """
+helpers = []
+not_source = ["*.md"]
+
+[inputs]
+code = ["src", "!src/notes.txt"]
+
+[shards.first]
+tier = "routine"
+inputs = ["@code"]
+run = [{ command = "echo one >>target/ran" }, { command = "echo two >>target/ran; sh target/two" }]
+
+[shards.second]
+tier = "routine"
+inputs = ["second.txt"]
+run = [{ command = "echo three >>target/ran; sh target/three" }]
+
+[shards.random]
+tier = "tag"
+inputs = ["@code"]
+run = [{ command = "echo $TEST_SEED >>target/ran; sh target/random", budget_seconds = 2 }]
+"""
+
+
+class SmallRepository(unittest.TestCase):
+    def setUp(self):
+        self.top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.env = {name: value for name, value in os.environ.items() if not name.startswith(("MUSTER_", "CARGO_TARGET_", "RUSTC_"))}
+        shutil.copytree(TOP / "tests/runner", self.top / "tests/runner")
+        shutil.copy(TOP / "tests/run", self.top / "tests")
+        self.write("Cargo.toml", 'package = { name = "muster", edition = "2024" }')
+        self.write("src/main.rs", "fn main() {}")
+        self.write(".gitignore", "target")
+        self.write("tests/shards.toml", SHARDS)
+        for name in ["second.txt", "README.md", "tests/last-passes.txt", "tests/failed-seeds.txt", "target/two", "target/three", "target/random"]:
+            self.write(name, "")
+        commit = "git init -q && git add . && git -c user.name=test -c user.email=test@example.org commit -qm first"
+        subprocess.run(commit, shell=True, cwd=self.top, check=True)
+
+    def write(self, name, text):
+        (self.top / name).parent.mkdir(exist_ok=True)
+        (self.top / name).write_text(text)
+
+    def start(self, *arguments):
+        self.write("target/ran", "")
+        return subprocess.Popen([self.top / "tests/run", *arguments], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def run_tests(self, *arguments, status=0):
+        process = self.start(*arguments)
+        output, _ = process.communicate()
+        self.assertEqual(process.returncode, status, output)
+        return output
+
+    def ran(self):
+        return (self.top / "target/ran").read_text().split()
+
+    def stale(self):
+        return json.loads(self.run_tests("--changed", "--json"))
+
+    def interrupt_at(self, word):
+        process, deadline = self.start("--changed"), time.monotonic() + 60
+        while word not in self.ran():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.05)
+        process.terminate()
+        process.communicate()
+
+    def test_pass_is_valid_until_an_input_changes(self):
+        self.run_tests("--changed")
+        self.assertEqual(self.ran(), ["one", "two", "three"])
+        self.write("README.md", "changed")
+        self.write("src/notes.txt", "excluded")
+        self.assertEqual(self.stale(), [])
+        self.write("src/new.rs", "")
+        self.assertEqual(self.stale(), ["first"])
+        (self.top / "src/new.rs").unlink()
+        self.write("tests/shards.toml", SHARDS.replace("echo three", "echo four"))
+        self.assertEqual(self.stale(), ["second"])
+
+    def test_interrupted_run_resumes_with_the_unfinished_entry(self):
+        self.write("target/two", "sleep 60")
+        self.interrupt_at("two")
+        self.write("target/two", "")
+        self.run_tests("--changed")
+        self.assertEqual(self.ran(), ["two", "three"])
+
+    def test_interrupted_run_records_the_shards_that_have_passed(self):
+        self.write("target/three", "sleep 60")
+        self.interrupt_at("three")
+        self.assertEqual(self.stale(), ["second"])
+
+    def test_failed_shard_stays_stale_and_starts_again_after_a_change(self):
+        self.write("target/two", "exit 1")
+        self.assertIn("FAILED: first: echo two", self.run_tests("--changed", status=1))
+        self.assertEqual(self.stale(), ["first"])
+        self.write("target/two", "")
+        self.write("src/main.rs", "fn main() { }")
+        self.run_tests("--changed")
+        self.assertEqual(self.ran(), ["one", "two"])
+
+    def test_pass_does_not_count_if_an_input_changed_during_the_run(self):
+        self.write("target/three", "echo changed >second.txt")
+        self.run_tests("--changed")
+        self.write("second.txt", "")
+        self.assertEqual(self.stale(), ["second"])
+
+    def test_pass_does_not_count_with_other_binaries(self):
+        self.write("target/muster", "")
+        self.env["MUSTER_BINARIES"] = str(self.top / "target")
+        self.run_tests("--changed")
+        self.assertEqual(self.stale(), ["first", "second"])
+
+    def test_random_test_draws_new_seeds_and_repeats_one_that_has_failed(self):
+        self.run_tests("random")
+        passed = self.ran()
+        self.assertGreater(len(passed), 1)
+        self.write("target/random", "exit 1")
+        output = self.run_tests("random", status=1)
+        [failed] = self.ran()
+        self.assertIn(f"with seed {failed}", output)
+        self.write("target/random", "")
+        self.run_tests("random")
+        self.assertEqual(self.ran()[0], failed)
+        seeds = passed + self.ran()
+        self.assertEqual(len(seeds), len(set(seeds)))
+
+
+class ThisRepository(unittest.TestCase):
+    def setUp(self):
+        self.catalogue, self.files = Catalogue.load(), source_files()
+
+    def selected_by(self, pattern):
+        changed = self.catalogue.select([pattern], self.files)
+        self.assertTrue(changed, pattern)
+        return [shard for shard in self.catalogue.shards.values() if changed & self.catalogue.inputs(shard, self.files)]
+
+    def test_change_to_the_cli_selects_less_than_an_hour(self):
+        passes = read_passes()
+        routine = [shard for shard in self.selected_by("server/cli/src") if shard.tier == "routine"]
+        self.assertTrue(routine)
+        self.assertLess(sum(float(passes[shard.name].minutes) for shard in routine if shard.name in passes), 60)
+
+    def test_page_that_no_test_reads_selects_nothing(self):
+        for pattern in ["ARCHITECTURE.md", "docs/concepts", "docs/development"]:
+            self.assertEqual(self.selected_by(pattern), [])
+
+    def test_file_of_no_shard_fails_the_check(self):
+        del self.catalogue.shards["fuzz"]
+        self.assertIn("tests/fuzz/run.sh is an input of no shard", check_inputs(self.catalogue))
