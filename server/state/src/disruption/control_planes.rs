@@ -8,6 +8,7 @@ use muster_cluster::claim;
 use super::Blocker;
 use crate::{
     ClusterId, NodeId, State,
+    maintenance::record::Step,
     message::{Message, msg},
     nodes::derive_phase::lost_membership,
     record::{Cluster, ClusterLock, Job, JobKind, LockKind, Node, WatchedMember},
@@ -67,7 +68,10 @@ impl State {
         let removes_failed_member = node.maintenance.removal.is_some()
             && cluster.etcd.as_ref().is_some_and(|view| view.is_current())
             && self.member_of(node).is_some_and(|own| !own.counts_towards_quorum());
-        let is_awaited = |peer: &Node| !removes_failed_member || peer.maintenance.removal.is_some();
+        // A reboot without a drain can begin during a peer's maintenance. Neither could then start its next job.
+        let waits_for_this_node = |peer: &Node| is_between_jobs(node) && is_between_jobs(peer);
+        let is_awaited =
+            |peer: &Node| (!removes_failed_member || peer.maintenance.removal.is_some()) && !waits_for_this_node(peer);
         let of_nodes = others.find_map(|other| match other.has_joined() {
             true => why_down_except(other, node.stopped_pods())
                 .or_else(|| other.why_not_back().filter(|_| is_awaited(other)))
@@ -104,6 +108,13 @@ impl State {
         let name = claim::word(if member.name.is_empty() { &member.id } else { &member.name });
         Some(Blocker::Down(name, msg::etcd_member_unhealthy()))
     }
+}
+
+/// Checks whether the node's maintenance has begun, and now only waits to start its next job.
+fn is_between_jobs(node: &Node) -> bool {
+    let own = &node.maintenance;
+    let is_working = own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Working);
+    is_working && own.removal.is_none() && own.failure.is_none() && node.maintenance_job().is_none()
 }
 
 /// Returns why the node's agent cannot be given this kind of job now, if there is a reason.

@@ -20,6 +20,7 @@ use super::{
 use crate::{
     disruption::{Disruption, Override, Rule, rules},
     record::JobKind,
+    removal::RemovalStep,
 };
 
 /// How far the first machine of a pool has come in the rollout.
@@ -324,6 +325,9 @@ impl<'a> Planner<'a> {
             Activity::Idle => {}
         }
         match &machine.leaving {
+            Some(Leaving::Due(RemovalStep::RemoveMember(_))) if self.disrupts_etcd() => {
+                return self.wait(Wait::Removal(at));
+            }
             Some(Leaving::Due(step)) => return self.push(at, Move::Remove(at, step.clone())),
             Some(Leaving::ResetDue) => return self.push(at, Move::StartJob(at, JobKind::Decommission)),
             Some(Leaving::Waiting) if machine.activity == Activity::Idle => self.wait(Wait::Removal(at)),
@@ -356,6 +360,12 @@ impl<'a> Planner<'a> {
             Step::Verifying => self.wait(Wait::Verify(at)),
             Step::Held => {}
         }
+    }
+
+    /// Checks whether the moves so far restart a control plane or remove an etcd member.
+    fn disrupts_etcd(&self) -> bool {
+        self.restart == Restart::Planned
+            || self.plan.moves.iter().any(|planned| matches!(planned, Move::Remove(_, RemovalStep::RemoveMember(_))))
     }
 
     /// Returns the machines that could start a maintenance cycle.

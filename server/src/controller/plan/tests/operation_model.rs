@@ -814,6 +814,16 @@ fn kubelet_restart_does_not_wait_for_the_health_gates_that_need_it() {
     assert!(model.work_of(WORKER).is_empty(), "{}", model.describe());
 }
 
+#[test]
+fn patch_and_retried_reboot_of_two_control_planes_do_not_wait_for_each_other() {
+    let patch = [Op::Snapshot, Op::EnableOsUpdates, Op::ChangeLeader, Op::Tick(2)];
+    let power = |action| Op::Power(WORKER, action, Urgency::Normal);
+    let delay = [power(PowerAction::Fence), Op::Tick(3), power(PowerAction::Unfence), Op::Tick(0), Op::Tick(3)];
+    let pause = [Op::ChangeData, Op::Heal, Op::Tick(7)];
+    let reboot = [Op::Inject(1, Fault::FailingJob), Op::Reboot(1, Urgency::Normal), Op::Tick(0), Op::Tick(8)];
+    run(&[&patch[..], &delay, &pause, &reboot].concat());
+}
+
 /// Returns histories that concentrate on keys, snapshots and restores.
 fn data_histories() -> impl Strategy<Value = Vec<Op>> {
     let (machine, earlier) = (|| 0..SPARE_CONTROL_PLANE, || 0..4_usize);

@@ -76,7 +76,14 @@ fn five_control_planes() -> Model {
     Model::from_world(world)
 }
 
-/// Replays a random history. The model fails if the state refuses a planned move.
+/// Replays a random history, whose choices are in hexadecimal. The model fails if the state refuses a planned move.
+fn replay(choices: &str) {
+    let mut model = five_control_planes();
+    let byte = |at: usize| u8::from_str_radix(&choices[at..at + 2], 16).unwrap();
+    (0..choices.len()).step_by(6).for_each(|at| model.disturb([byte(at), byte(at + 2), byte(at + 4)]));
+    model.finish().unwrap();
+}
+
 #[test]
 fn plan_that_resumes_a_drain_does_not_also_reboot_a_control_plane() {
     const CHOICES: &str = "\
@@ -85,10 +92,23 @@ b7e3448f8df4592b4fef1d870923c6a1a8f4b9d63f267e86ed7b8ab2eaade63f3dd0c4313e367fb7
 b9d30db13aeb26df7442ea27af836ad46ddf4297cda8b1d93cde3844e935a49999bb436d352dce068c5654b0ffb00659cd8250ccec19\
 107626fb08d11697b9b4fafb60c19c10a155b259db077a60d68c5770effe61ea83815d4c36823dc7da1c3e322f90175cfb8d3edd79b4\
 b92c7510fa6ab35f45b14a1e9b11fa9b2172777390c57a18cd528885ae21c02bbb2155205624e4a0fa0899079acd619b573cef21ff32";
-    let mut model = five_control_planes();
-    let byte = |at: usize| u8::from_str_radix(&CHOICES[at..at + 2], 16).unwrap();
-    (0..CHOICES.len()).step_by(6).for_each(|at| model.disturb([byte(at), byte(at + 2), byte(at + 4)]));
-    model.finish().unwrap();
+    replay(CHOICES);
+}
+
+#[test]
+fn plan_that_disrupts_etcd_does_not_also_remove_a_member() {
+    const CHOICES: &str = "\
+0096f1f4360dfff63512accb8ba2d8462451dc76163cdbe45ff35187e6aff251418c40359f5efb405fedc641467245ea693ce6969ff9\
+ce35e7410f6be52a6bf93b70d489f74792e81743fd45f5ead076bdcd5537ea482182f0856cca716c53d4110ff18470ebedcd664a2970\
+02ad77ca3f1eba5911f743e773799b823596c360a4d7c988dc99cc3d139d8171bdb47b1855547a16da5bed774516fb2e432d9e8661c1\
+714c51351e6fa2100dc59567f9fa16fcb18429411b35988e25694e6a0556b9a25956bfedbbdb0dd0e9bc1f706118f8bafd672fb1d7ce\
+a2eb6411429878313b7604a23ff147cdafc236ea16b78f7bc6db50e79055e8f14e12382d5cd9576841d40ab4332e61218ceb17f55614\
+2f0eed971b1f76465f2b4a084b184cae19cd67d8b9fcc7c4ba07b6e78d81c8f6e90c70b553230f8bab13d603571a1e433010a3c66c47\
+f7989de3faa6288574afc0fcd8324e5faf3a5bfd821528f659dc995cee12b44aa9b21281d027e8ecbb50e8465330220aac26eebc563a\
+8815d28194e7c24786b1f4e4ba237745dd3b582c3133c21867a80cca52c4ae5a33f3c38a859d606563e764ae2cf147d088a6ec60fb71\
+de63be3fbab8b16bcd005736488d1a631ebcec1c25de977abe2707afbb5d02657bc2e98eb6f08a7ccf74f9d5c57fe7f6964218d03d2e\
+415e8983a9644677ba57679bfeae4d6931ee828aac";
+    replay(CHOICES);
 }
 
 proptest! {
