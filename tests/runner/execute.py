@@ -106,7 +106,10 @@ class Job:
                 self.seed = self.next_seed()
                 env |= dict.fromkeys(["TEST_SEED", "PROPTEST_RNG_SEED"], str(self.seed))
                 print(f"TEST_SEED={self.seed} PROPTEST_RNG_SEED={self.seed}", file=log, flush=True)
-            command = ["timeout", "--kill-after=2m", TIMEOUT, "bash", "-c", self.script]
+            # The names of a crate's tests exceed the size of one argument.
+            script = self.log.with_suffix(".sh")
+            script.write_text(self.script)
+            command = ["timeout", "--kill-after=2m", TIMEOUT, "bash", script]
             self.process = subprocess.Popen(command, cwd=TOP, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 
     def problem(self):
