@@ -250,8 +250,11 @@ test_node-down() {
   if [ "$(proxy_configuration n1 .iptables.syncPeriod) $(proxy_configuration n3 .iptables.syncPeriod)" = "21s 21s" ]; then
     check "the rollout ends without the Node" "$STATUS" 0
   else
-    check "the status names the Node" "$(($(muster status | grep -c 'Node n2 is not Ready' || true) > 0))" 1
+    # `muster status` reports what a rollout waits for only after 30 minutes.
+    capture muster cluster describe lab
+    check_output 'Node n2 is not Ready'
   fi
+  check "the status names the stopped kubelet" "$({ muster status -o json || true; } | first_problem | grep -c '^KubeletDown: .*n2')" 1
   node exec n2 systemctl start kubelet
   wait_until_ready
   check_eventually 60 "the Node gets the change when it returns" 21s proxy_configuration n2 .iptables.syncPeriod
