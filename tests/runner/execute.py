@@ -183,14 +183,14 @@ class Run:
 
     def report_pass(self, job):
         shard, seconds = job.progress.shard, job.seconds
+        # Saved before it is printed, so that an interrupt loses no pass that the user has seen.
+        if shard.tier != "gate" and not os.environ.get("MUSTER_BINARIES"):
+            if self.catalogue.digests([shard])[shard.name] == job.progress.inputs:
+                job.progress.add(job.entry, seconds)
+            else:
+                print(f"the inputs of {shard.name} have changed since the run began, so the next pass does not count")
         seeds = f", with {job.new_seeds} new seeds" if job.entry.budget_seconds else ""
         print(f"passed in {seconds:.0f} s{seeds}: {job.entry}")
-        if os.environ.get("MUSTER_BINARIES") or shard.tier == "gate":
-            return
-        if self.catalogue.digests([shard])[shard.name] != job.progress.inputs:
-            print(f"the inputs of {shard.name} have changed since the run began, so this pass does not count")
-            return
-        job.progress.add(job.entry, seconds)
 
     def process_ended(self, job):
         kill_session(job.process)
