@@ -4,7 +4,7 @@
 #
 #   drain            A drain names the budget that blocks it, and an uncordon ends it.
 #   restart-kubelet  Only the named kubelets restart.
-#   reboot           A worker that somebody else has cordoned, a worker whose packages require it, and the only control plane reboot.
+#   reboot           A manually cordoned worker, a worker whose packages require it, and the only control plane reboot.
 STANDING_CLUSTER=small
 SECTIONS=(drain restart-kubelet reboot)
 
@@ -45,7 +45,7 @@ test_reboot() {
   tolerate_taints db
   jobs=$(finished_reboots n3) events=$(reboot_events)
 
-  section "a machine that somebody else has cordoned"
+  section "a manually cordoned worker"
   kubectl cordon n3
   before=$(boot_id n3)
   muster node reboot n3 --yes --timeout 5m
@@ -63,7 +63,7 @@ test_reboot() {
   check_eventually 90 "its reboot waits while dpkg's lock is held" 1 count 'waiting to reboot: packages' muster logs node/n2
   node exec n2 systemctl stop holds-lock
   check_eventually 120 "n2 has rebooted by itself" yes has_rebooted n2 "$before"
-  check_eventually 90 "only the cordon of somebody else is left" n3/ cordons
+  check_eventually 90 "only the manual cordon is left" n3/ cordons
   check_eventually 90 "all Pods run again" "1 2" kubectl get deployments -o 'jsonpath={.items[*].status.readyReplicas}'
 
   section "the only control plane"
