@@ -49,6 +49,8 @@ struct FakeHost {
     silent: Vec<String>,
     /// The runtime's images. `None` if the container runtime is unreachable.
     images: Mutex<Option<Vec<String>>>,
+    /// The clock. Every file was written at 0.
+    now_ms: u64,
 }
 
 const RESET: &str = "kubeadm reset -f --skip-phases=remove-etcd-member";
@@ -135,7 +137,7 @@ impl Host for FakeHost {
         false
     }
     fn unix_ms(&self) -> u64 {
-        0
+        self.now_ms
     }
     async fn run(&self, call: Call, on_line: OnLine<'_>) -> io::Result<Output> {
         let line = format!("{} {}", call.program, call.arguments.join(" "));

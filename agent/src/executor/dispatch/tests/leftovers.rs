@@ -99,6 +99,16 @@ async fn kubelet_serving_certificate_and_key_are_both_deleted_if_either_file_is_
 }
 
 #[tokio::test]
+async fn empty_cni_result_is_deleted_when_the_agent_starts() {
+    let [empty, intact] = ["pods-1a-eth0", "pods-2b-eth0"].map(|name| format!("{}/{name}", cni_state::RESULTS));
+    let host = Arc::new(FakeHost { now_ms: 60_000, ..FakeHost::default() });
+    host.write_atomic(&empty, 0o600, b"").unwrap();
+    host.write_atomic(&intact, 0o600, b"{}").unwrap();
+    Kubeadm::new(host.clone()).take_over().await;
+    assert_eq!([host.has(&empty), host.has(&intact)], [false, true]);
+}
+
+#[tokio::test]
 async fn unusable_kubelet_certificate_is_reported_on_joined_node() {
     let host = with(&[(CURRENT, ""), ("/etc/kubernetes/kubelet.conf", "")]);
     let kubeadm = Kubeadm::new(host.clone());
