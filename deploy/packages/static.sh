@@ -21,10 +21,10 @@ build_static() {
   local selection=(--locked --target "$target" --package "${program/%muster/muster-server}") features
   features=$(cargo tree "${selection[@]}" --edges normal,build --prefix none --format '{p} {f}')
   if grep -E '[ ,](testing|test-util)([ ,]|$)' <<<"$features" >&2; then echo "error: $program would contain test hooks" >&2; return 1; fi
-  # CARGO_ENCODED_RUSTFLAGS allows spaces in paths, and RUSTFLAGS does not. The two unset variables only speed up tests.
+  # CARGO_ENCODED_RUSTFLAGS allows spaces in paths, and RUSTFLAGS does not. The wrapper and the lack of jitter entropy only speed up tests.
   # rust-embed, which age uses, compiles SOURCE_DATE_EPOCH in without telling Cargo. A cached build would keep that of an earlier commit.
   CARGO_ENCODED_RUSTFLAGS=$(IFS=$'\x1f'; echo "${flags[*]}") MUSTER_REVISION=$(git rev-parse HEAD | cut -c1-10) \
-    env -u AWS_LC_SYS_NO_JITTER_ENTROPY -u RUSTC_WORKSPACE_WRAPPER CARGO_INCREMENTAL=0 SOURCE_DATE_EPOCH=1 \
+    env -u RUSTC_WORKSPACE_WRAPPER AWS_LC_SYS_NO_JITTER_ENTROPY=0 CARGO_INCREMENTAL=0 SOURCE_DATE_EPOCH=1 \
     cargo build "${selection[@]}" --profile "$profile" --bin "$program"
   cp "$build/$target/$profile/$program" "$directory/"
 }
