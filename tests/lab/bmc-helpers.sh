@@ -66,4 +66,3 @@ upload_unused_image() {
   for file in vmlinuz initrd.img disk.raw.zst; do echo "$file" >"$WORK/image/$file"; done
   muster os-image upload unused "$WORK/image" --arch amd64
 }
-last_operation() { muster operation list -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE

@@ -172,6 +172,8 @@ is_healthy() { local unhealthy; [ "$(status_code)" = 0 ] && unhealthy=$(unhealth
 wait_until_healthy() { # SECONDS [CLUSTER]
   retry "$1" is_healthy "${2:-}" || { muster status || true; unhealthy_conditions "${2:-}"; return 1; } >&2
 }
+last_operation() { muster operation list -o json | jq -r --arg type "$1" '[.items[] | select(.type == $type).id] | max_by(.[3:] | tonumber)'; } # TYPE
+cancel_operation() { muster operation cancel "$(last_operation "$1")" --yes; } # TYPE
 # Kills a server. It stays down until `serve`.
 kill_server() { node exec "${1:-s1}" sh -c 'systemctl kill --signal KILL muster; systemctl stop muster'; }
 # Applies a cluster file for the lab's version as $WORK/cluster.yaml, and saves the agent's command for each of these nodes.

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString, VariantArray};
 
+/// The stage of a rotation's operation that has stopped until a user confirms its next pass.
+pub const AWAITING_CONFIRMATION: &str = "awaiting confirmation";
 /// The path of the [`PkiUpdate`] in a job's payload, as JSON.
 pub const UPDATE_PATH: &str = "/run/muster/pki-update.json";
 /// The file with the [`Revisions`] that a node has loaded, as JSON. A reset deletes it with `ca.crt`.

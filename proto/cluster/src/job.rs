@@ -15,7 +15,20 @@ use crate::{
 /// The operation that a job performs. The wire format and the CLI use the kebab-case name. Add new
 /// kinds at the end, because [`JobKinds`] stores kinds by position.
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, Display, EnumString, IntoStaticStr, VariantArray,
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    Display,
+    EnumString,
+    IntoStaticStr,
+    VariantArray,
 )]
 #[strum(serialize_all = "kebab-case")]
 pub enum JobKind {
@@ -193,14 +206,12 @@ pub enum JobScope {
     Node(SubmissionRules),
 }
 
-/// The role that a user needs to submit a job, and the argument that the job takes.
+/// The role that a user needs to submit a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SubmissionRules {
     /// Whether requesting the job always needs the `admin` role. If false, the `approver` role is
     /// enough to run the job on a worker.
     pub needs_administrator: bool,
-    /// The name of the job's single argument, such as `VERSION`, or `None` if it takes no argument.
-    pub argument: Option<&'static str>,
 }
 
 /// A kind of work that only one node per cluster may perform at a time.
@@ -256,11 +267,9 @@ impl JobKind {
             Self::PrepareHost | Self::UpdateHost => (JobScope::Cluster, 45),
             // `kubeadm reset` may take 5 minutes, and is tried twice.
             Self::LeaveControlPlane | Self::Decommission => (JobScope::Cluster, 15),
-            Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false, argument: None }), 5),
+            Self::Inspect => (JobScope::Node(SubmissionRules { needs_administrator: false }), 5),
             // The kubelet's container restart backoff is up to 5 minutes.
-            Self::RenewCertificates => {
-                (JobScope::Node(SubmissionRules { needs_administrator: true, argument: None }), 15)
-            }
+            Self::RenewCertificates => (JobScope::Node(SubmissionRules { needs_administrator: true }), 15),
         }
     }
 
@@ -274,8 +283,7 @@ impl JobKind {
         self.scope_and_timeout().1 * 60_000
     }
 
-    /// Returns the role and argument that a user needs to submit this job, or `None` if users
-    /// cannot submit it.
+    /// Returns the role that a user needs to submit this job, or `None` if users cannot submit it.
     pub const fn submission_rules(self) -> Option<SubmissionRules> {
         if let JobScope::Node(rules) = self.scope() { Some(rules) } else { None }
     }
@@ -379,24 +387,6 @@ impl JobKind {
     }
 }
 
-impl SubmissionRules {
-    /// Validates a job argument. It must be absent, or a single word that cannot be mistaken for an
-    /// option.
-    ///
-    /// # Errors
-    /// Returns a message if the argument is unexpected, missing or malformed.
-    pub fn check(self, argument: &str) -> Result<(), String> {
-        let is_word = argument.starts_with(char::is_alphanumeric) && crate::claim::word(argument) == argument;
-        match self.argument {
-            None if !argument.is_empty() => Err("this kind of job takes no argument".to_owned()),
-            Some(name) if !is_word || !argument.is_ascii() => {
-                Err(format!("must be {name}: up to 64 letters, digits and -_.:+/, starting with a letter or digit"))
-            }
-            None | Some(_) => Ok(()),
-        }
-    }
-}
-
 /// A set of job kinds, stored as one bit per kind. The bits of kinds that this version does not
 /// know are preserved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -440,15 +430,5 @@ mod tests {
             Some(LockKind::ControlPlane) => !kind.is_step(),
             None => true,
         }));
-    }
-
-    #[test]
-    fn job_argument_must_be_a_single_word_that_does_not_look_like_an_option() {
-        let takes = SubmissionRules { needs_administrator: true, argument: Some("VERSION") };
-        assert_eq!(takes.check("v1.34.3+fips.1"), Ok(()));
-        for bad in ["", "--force", "a b", "a;b", "a…", &"a".repeat(65)] {
-            assert!(takes.check(bad).is_err(), "{bad}");
-        }
-        assert!(SubmissionRules { argument: None, ..takes }.check("x").is_err());
     }
 }

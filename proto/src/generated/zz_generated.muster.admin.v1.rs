@@ -1930,6 +1930,10 @@ pub struct RotateClusterCaRequest {
     /// The `stranded_nodes` of that plan. Any other Node without the new keys stops the rotation.
     #[prost(string, repeated, tag = "9")]
     pub stranded_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Confirm the distrust pass in advance, so that the operation does not stop before it. The modes
+    /// that name a last pass ignore this.
+    #[prost(bool, tag = "10")]
+    pub confirm_all_passes: bool,
 }
 /// Nested message and enum types in `RotateClusterCaRequest`.
 pub mod rotate_cluster_ca_request {
@@ -4372,8 +4376,8 @@ pub struct Node {
     /// The cluster of the node in `previous_name`.
     #[prost(string, tag = "38")]
     pub previous_cluster: ::prost::alloc::string::String,
-    /// For a removed machine whose removal can be undone (ApproveNodeRequest.undo), its previous node
-    /// name.
+    /// For the machine of a control plane that was forgotten, its previous node name. An approval
+    /// restores that node, because a new join would delete the data of its etcd member.
     #[prost(string, tag = "39")]
     pub restorable_name: ::prost::alloc::string::String,
     /// Whether this is the cluster's only joined control plane node, and so holds the only copy of its
@@ -4627,9 +4631,6 @@ pub struct ApproveNodeRequest {
     /// Add the machine as a separate node, and keep the existing node with the same hardware.
     #[prost(bool, tag = "9")]
     pub alongside: bool,
-    /// Undo the machine's removal. It continues as its previous node without joining again.
-    #[prost(bool, tag = "10")]
-    pub undo: bool,
     /// Replace the existing node even if it still responds. Requires an administrator.
     #[prost(bool, tag = "11")]
     pub force: bool,
@@ -8009,23 +8010,9 @@ pub struct SubmitJobRequest {
     pub request_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub node: ::prost::alloc::string::String,
-    /// The job kind, such as "inspect".
+    /// "inspect" or "renew-certificates".
     #[prost(string, tag = "3")]
     pub kind: ::prost::alloc::string::String,
-    /// The job's argument. Empty if the kind takes none.
-    #[prost(string, tag = "4")]
-    pub argument: ::prost::alloc::string::String,
-    /// The ID of an earlier user-requested job on the same node that must succeed first.
-    #[prost(string, tag = "5")]
-    pub after: ::prost::alloc::string::String,
-}
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CancelJobRequest {
-    #[prost(string, tag = "1")]
-    pub request_id: ::prost::alloc::string::String,
-    /// The job ID, such as "job-17".
-    #[prost(string, tag = "2")]
-    pub job: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListJobsRequest {
@@ -8270,28 +8257,6 @@ pub mod job_service_client {
                 .insert(GrpcMethod::new("muster.admin.v1.JobService", "ListJobs"));
             self.inner.unary(req, path, codec).await
         }
-        /// Cancels a user-requested job. Fails while the job is running on a connected machine.
-        pub async fn cancel_job(
-            &mut self,
-            request: impl tonic::IntoRequest<super::CancelJobRequest>,
-        ) -> std::result::Result<tonic::Response<super::Job>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = crate::codec::SmallBuffers::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/muster.admin.v1.JobService/CancelJob",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("muster.admin.v1.JobService", "CancelJob"));
-            self.inner.unary(req, path, codec).await
-        }
         pub async fn list_locks(
             &mut self,
             request: impl tonic::IntoRequest<super::ListLocksRequest>,
@@ -8364,11 +8329,6 @@ pub mod job_service_server {
             &self,
             request: tonic::Request<super::ListJobsRequest>,
         ) -> std::result::Result<tonic::Response<super::JobList>, tonic::Status>;
-        /// Cancels a user-requested job. Fails while the job is running on a connected machine.
-        async fn cancel_job(
-            &self,
-            request: tonic::Request<super::CancelJobRequest>,
-        ) -> std::result::Result<tonic::Response<super::Job>, tonic::Status>;
         async fn list_locks(
             &self,
             request: tonic::Request<super::ListLocksRequest>,
@@ -8535,51 +8495,6 @@ pub mod job_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListJobsSvc(inner);
-                        let codec = crate::codec::BoundedRequests::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
-                }
-                "/muster.admin.v1.JobService/CancelJob" => {
-                    #[allow(non_camel_case_types)]
-                    struct CancelJobSvc<T: JobService>(pub Arc<T>);
-                    impl<
-                        T: JobService,
-                    > tonic::server::UnaryService<super::CancelJobRequest>
-                    for CancelJobSvc<T> {
-                        type Response = super::Job;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CancelJobRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as JobService>::cancel_job(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CancelJobSvc(inner);
                         let codec = crate::codec::BoundedRequests::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1846,9 +1846,6 @@ impl serde::Serialize for ApproveNodeRequest {
         if true {
             len += 1;
         }
-        if true {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.ApproveNodeRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -1880,9 +1877,6 @@ impl serde::Serialize for ApproveNodeRequest {
             struct_ser.serialize_field("alongside", &self.alongside)?;
         }
         if true {
-            struct_ser.serialize_field("undo", &self.undo)?;
-        }
-        if true {
             struct_ser.serialize_field("force", &self.force)?;
         }
         struct_ser.end()
@@ -1907,7 +1901,6 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
             "name",
             "replace",
             "alongside",
-            "undo",
             "force",
         ];
 
@@ -1922,7 +1915,6 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
             Name,
             Replace,
             Alongside,
-            Undo,
             Force,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
@@ -1954,7 +1946,6 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                             "name" => Ok(GeneratedField::Name),
                             "replace" => Ok(GeneratedField::Replace),
                             "alongside" => Ok(GeneratedField::Alongside),
-                            "undo" => Ok(GeneratedField::Undo),
                             "force" => Ok(GeneratedField::Force),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
@@ -1984,7 +1975,6 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                 let mut name__ = None;
                 let mut replace__ = None;
                 let mut alongside__ = None;
-                let mut undo__ = None;
                 let mut force__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
@@ -2044,12 +2034,6 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                             }
                             alongside__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Undo => {
-                            if undo__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("undo"));
-                            }
-                            undo__ = Some(map_.next_value()?);
-                        }
                         GeneratedField::Force => {
                             if force__.is_some() {
                                 return Err(serde::de::Error::duplicate_field("force"));
@@ -2068,7 +2052,6 @@ impl<'de> serde::Deserialize<'de> for ApproveNodeRequest {
                     name: name__.unwrap_or_default(),
                     replace: replace__.unwrap_or_default(),
                     alongside: alongside__.unwrap_or_default(),
-                    undo: undo__.unwrap_or_default(),
                     force: force__.unwrap_or_default(),
                 })
             }
@@ -4563,115 +4546,6 @@ impl<'de> serde::Deserialize<'de> for CaStatus {
             }
         }
         deserializer.deserialize_struct("muster.admin.v1.CaStatus", FIELDS, GeneratedVisitor)
-    }
-}
-impl serde::Serialize for CancelJobRequest {
-    #[allow(deprecated)]
-    fn serialize<S>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error>
-    where
-        S: serde::Serializer,
-    {
-        use serde::ser::SerializeStruct;
-        let mut len = 0;
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
-        let mut struct_ser = serializer.serialize_struct("muster.admin.v1.CancelJobRequest", len)?;
-        if true {
-            struct_ser.serialize_field("requestId", &self.request_id)?;
-        }
-        if true {
-            struct_ser.serialize_field("job", &self.job)?;
-        }
-        struct_ser.end()
-    }
-}
-impl<'de> serde::Deserialize<'de> for CancelJobRequest {
-    #[allow(deprecated)]
-    fn deserialize<D>(deserializer: D) -> std::result::Result<Self, D::Error>
-    where
-        D: serde::Deserializer<'de>,
-    {
-        const FIELDS: &[&str] = &[
-            "request_id",
-            "requestId",
-            "job",
-        ];
-
-        #[allow(clippy::enum_variant_names)]
-        enum GeneratedField {
-            RequestId,
-            Job,
-        }
-        impl<'de> serde::Deserialize<'de> for GeneratedField {
-            fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
-            where
-                D: serde::Deserializer<'de>,
-            {
-                struct GeneratedVisitor;
-
-                impl serde::de::Visitor<'_> for GeneratedVisitor {
-                    type Value = GeneratedField;
-
-                    fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                        write!(formatter, "expected one of: {:?}", &FIELDS)
-                    }
-
-                    #[allow(unused_variables)]
-                    fn visit_str<E>(self, value: &str) -> std::result::Result<GeneratedField, E>
-                    where
-                        E: serde::de::Error,
-                    {
-                        match value {
-                            "requestId" | "request_id" => Ok(GeneratedField::RequestId),
-                            "job" => Ok(GeneratedField::Job),
-                            _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
-                        }
-                    }
-                }
-                deserializer.deserialize_identifier(GeneratedVisitor)
-            }
-        }
-        struct GeneratedVisitor;
-        impl<'de> serde::de::Visitor<'de> for GeneratedVisitor {
-            type Value = CancelJobRequest;
-
-            fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                formatter.write_str("struct muster.admin.v1.CancelJobRequest")
-            }
-
-            fn visit_map<V>(self, mut map_: V) -> std::result::Result<CancelJobRequest, V::Error>
-                where
-                    V: serde::de::MapAccess<'de>,
-            {
-                let mut request_id__ = None;
-                let mut job__ = None;
-                while let Some(k) = map_.next_key()? {
-                    match k {
-                        GeneratedField::RequestId => {
-                            if request_id__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("requestId"));
-                            }
-                            request_id__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::Job => {
-                            if job__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("job"));
-                            }
-                            job__ = Some(map_.next_value()?);
-                        }
-                    }
-                }
-                Ok(CancelJobRequest {
-                    request_id: request_id__.unwrap_or_default(),
-                    job: job__.unwrap_or_default(),
-                })
-            }
-        }
-        deserializer.deserialize_struct("muster.admin.v1.CancelJobRequest", FIELDS, GeneratedVisitor)
     }
 }
 impl serde::Serialize for CertificateExpiry {
@@ -25344,6 +25218,9 @@ impl serde::Serialize for RotateClusterCaRequest {
         if true {
             len += 1;
         }
+        if true {
+            len += 1;
+        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.RotateClusterCaRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -25376,6 +25253,9 @@ impl serde::Serialize for RotateClusterCaRequest {
         if true {
             struct_ser.serialize_field("strandedNodes", &self.stranded_nodes)?;
         }
+        if true {
+            struct_ser.serialize_field("confirmAllPasses", &self.confirm_all_passes)?;
+        }
         struct_ser.end()
     }
 }
@@ -25399,6 +25279,8 @@ impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
             "revision",
             "stranded_nodes",
             "strandedNodes",
+            "confirm_all_passes",
+            "confirmAllPasses",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -25412,6 +25294,7 @@ impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
             Now,
             Revision,
             StrandedNodes,
+            ConfirmAllPasses,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -25442,6 +25325,7 @@ impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
                             "now" => Ok(GeneratedField::Now),
                             "revision" => Ok(GeneratedField::Revision),
                             "strandedNodes" | "stranded_nodes" => Ok(GeneratedField::StrandedNodes),
+                            "confirmAllPasses" | "confirm_all_passes" => Ok(GeneratedField::ConfirmAllPasses),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -25470,6 +25354,7 @@ impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
                 let mut now__ = None;
                 let mut revision__ = None;
                 let mut stranded_nodes__ = None;
+                let mut confirm_all_passes__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -25528,6 +25413,12 @@ impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
                             }
                             stranded_nodes__ = Some(map_.next_value()?);
                         }
+                        GeneratedField::ConfirmAllPasses => {
+                            if confirm_all_passes__.is_some() {
+                                return Err(serde::de::Error::duplicate_field("confirmAllPasses"));
+                            }
+                            confirm_all_passes__ = Some(map_.next_value()?);
+                        }
                     }
                 }
                 Ok(RotateClusterCaRequest {
@@ -25540,6 +25431,7 @@ impl<'de> serde::Deserialize<'de> for RotateClusterCaRequest {
                     now: now__.unwrap_or_default(),
                     revision: revision__.unwrap_or_default(),
                     stranded_nodes: stranded_nodes__.unwrap_or_default(),
+                    confirm_all_passes: confirm_all_passes__.unwrap_or_default(),
                 })
             }
         }
@@ -28474,12 +28366,6 @@ impl serde::Serialize for SubmitJobRequest {
         if true {
             len += 1;
         }
-        if true {
-            len += 1;
-        }
-        if true {
-            len += 1;
-        }
         let mut struct_ser = serializer.serialize_struct("muster.admin.v1.SubmitJobRequest", len)?;
         if true {
             struct_ser.serialize_field("requestId", &self.request_id)?;
@@ -28489,12 +28375,6 @@ impl serde::Serialize for SubmitJobRequest {
         }
         if true {
             struct_ser.serialize_field("kind", &self.kind)?;
-        }
-        if true {
-            struct_ser.serialize_field("argument", &self.argument)?;
-        }
-        if true {
-            struct_ser.serialize_field("after", &self.after)?;
         }
         struct_ser.end()
     }
@@ -28510,8 +28390,6 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
             "requestId",
             "node",
             "kind",
-            "argument",
-            "after",
         ];
 
         #[allow(clippy::enum_variant_names)]
@@ -28519,8 +28397,6 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
             RequestId,
             Node,
             Kind,
-            Argument,
-            After,
         }
         impl<'de> serde::Deserialize<'de> for GeneratedField {
             fn deserialize<D>(deserializer: D) -> std::result::Result<GeneratedField, D::Error>
@@ -28545,8 +28421,6 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
                             "requestId" | "request_id" => Ok(GeneratedField::RequestId),
                             "node" => Ok(GeneratedField::Node),
                             "kind" => Ok(GeneratedField::Kind),
-                            "argument" => Ok(GeneratedField::Argument),
-                            "after" => Ok(GeneratedField::After),
                             _ => Err(serde::de::Error::unknown_field(value, FIELDS)),
                         }
                     }
@@ -28569,8 +28443,6 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
                 let mut request_id__ = None;
                 let mut node__ = None;
                 let mut kind__ = None;
-                let mut argument__ = None;
-                let mut after__ = None;
                 while let Some(k) = map_.next_key()? {
                     match k {
                         GeneratedField::RequestId => {
@@ -28591,26 +28463,12 @@ impl<'de> serde::Deserialize<'de> for SubmitJobRequest {
                             }
                             kind__ = Some(map_.next_value()?);
                         }
-                        GeneratedField::Argument => {
-                            if argument__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("argument"));
-                            }
-                            argument__ = Some(map_.next_value()?);
-                        }
-                        GeneratedField::After => {
-                            if after__.is_some() {
-                                return Err(serde::de::Error::duplicate_field("after"));
-                            }
-                            after__ = Some(map_.next_value()?);
-                        }
                     }
                 }
                 Ok(SubmitJobRequest {
                     request_id: request_id__.unwrap_or_default(),
                     node: node__.unwrap_or_default(),
                     kind: kind__.unwrap_or_default(),
-                    argument: argument__.unwrap_or_default(),
-                    after: after__.unwrap_or_default(),
                 })
             }
         }

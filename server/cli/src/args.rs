@@ -210,7 +210,7 @@ pub enum Command {
     /// List, approve, drain, remove and manage nodes
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Submit, list and cancel jobs on joined nodes
+    /// List the jobs of nodes
     #[command(subcommand)]
     Job(JobCommand),
     /// List, follow, cancel and retry upgrades, reboots and other long-running work

@@ -1,6 +1,7 @@
 //! `muster cluster rotate-ca`. It asks twice: before the rotation begins, and before the old keys are distrusted.
 
 use clap::{Args, ValueEnum};
+use muster_cluster::ca_rotation::AWAITING_CONFIRMATION;
 use muster_proto::admin::v1::{CaRotationPlan, RotateClusterCaRequest, rotate_cluster_ca_request::Mode};
 
 use crate::client::{Session, first_message, request_id};
@@ -39,10 +40,10 @@ pub struct RotateCaArgs {
     /// Show the plan of the next passes, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Start the next passes and return; the distrust pass needs another call
+    /// Start the confirmed passes and return
     #[arg(long)]
     no_wait: bool,
-    /// Do not ask for confirmation
+    /// Confirm all passes in advance
     #[arg(long, short)]
     yes: bool,
 }
@@ -70,6 +71,7 @@ impl RotateCaArgs {
             key_algorithm: self.key_algorithm.map(|it| it.to_string()).unwrap_or_default(),
             restart_pods: !self.no_restart_pods,
             now: self.now,
+            confirm_all_passes: self.yes,
             ..RotateClusterCaRequest::default()
         }
     }
@@ -112,18 +114,30 @@ pub(super) async fn run(
             RotateClusterCaRequest { revision: plan.revision, stranded_nodes: plan.stranded_nodes, ..request };
         let started =
             session.call_slow(async |client| client.clusters().rotate_cluster_ca(request.clone()).await).await?;
-        if plan.completes || args.no_wait || args.until.is_some() {
+        if plan.completes || args.no_wait {
             operation::finish(&started.items, args.no_wait, session, console).await?;
-            if !plan.completes {
-                console.next(&format!("muster cluster rotate-ca {name}"));
+        } else {
+            for operation in &started.items {
+                follow_to_confirmation(&operation.id, session, console).await?;
             }
-            return Ok(());
         }
-        for operation in &started.items {
-            operation::follow(&operation.id, session, console).await?;
+        if plan.completes {
+            return Ok(());
+        } else if args.no_wait || args.until.is_some() {
+            console.next(&format!("muster cluster rotate-ca {name}"));
+            return Ok(());
         }
         has_reissued = true;
     }
+}
+
+/// Waits until the operation has applied the confirmed passes.
+async fn follow_to_confirmation(id: &str, session: &Session, console: &mut Console) -> Result<(), Failure> {
+    let last = operation::watch(id, session, console).await?;
+    if last.stage != AWAITING_CONFIRMATION {
+        return operation::require_success(last).map(drop);
+    }
+    operation::print(&last, &plain(&last.stopped), console)
 }
 
 async fn plan(

@@ -2,6 +2,7 @@
 
 pub(crate) mod output;
 
+use muster_cluster::JobKind;
 use muster_proto::admin::v1::RenewCertificatesRequest;
 
 use crate::client::{Session, request_id};
@@ -25,4 +26,17 @@ pub(super) async fn run(
             .warn(&plain(&format!("warning: {node}: {file} is issued by an external CA and still expires at {end}")));
     }
     operation::finish(&started.items, no_wait, session, console).await
+}
+
+pub(super) async fn run_on_node(
+    name: Option<&str>,
+    node: &str,
+    no_wait: bool,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let cluster = session.chosen_cluster(name).await?.id;
+    crate::job::submit(JobKind::RenewCertificates, node, session, Some(&cluster)).await?;
+    let started = operation::newest(&cluster, &["certificate-renewal"], session).await?;
+    operation::finish(started.as_slice(), no_wait, session, console).await
 }

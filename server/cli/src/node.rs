@@ -129,9 +129,9 @@ pub(super) async fn run(
             return approve_known::run(&args, session, cluster, console).await;
         }
         NodeCommand::Approve(args) if args.nodes.len() != 1 || args.fingerprints.is_some() => {
-            let is_of_one = args.replace || args.alongside || args.undo || args.force;
+            let is_of_one = args.replace || args.alongside || args.force;
             if is_of_one || args.name.is_some() || args.fingerprint.is_some() {
-                let why = "--name, --fingerprint, --replace, --alongside, --undo and --force apply to a single machine";
+                let why = "--name, --fingerprint, --replace, --alongside and --force apply to a single machine";
                 return Err(Failure::new(Exit::Usage, why).with_next("approve that machine alone"));
             }
             return approve_new::run(&args, session, cluster, console).await;
@@ -139,6 +139,7 @@ pub(super) async fn run(
         NodeCommand::Approve(args) => return approve::run(&args, session, cluster, console).await,
         NodeCommand::Import(args) => return Box::pin(import::run(&args, session, cluster, console)).await,
         NodeCommand::WipeDisk(args) => return Box::pin(wipe_disk::run(&args, session, cluster, console)).await,
+        NodeCommand::Inspect { node } => return crate::job::inspect(&node, session, cluster, console).await,
         NodeCommand::Adopt(args) => return adopt::run(&args, session, cluster, console).await,
         NodeCommand::Maintain(command) => {
             return Box::pin(node::run(command, session, cluster, console)).await.map(|()| Exit::Done);

@@ -11,7 +11,7 @@ use crate::command::get::{Item as _, show};
 use crate::console::{Console, plain};
 use crate::exit::Failure;
 pub(crate) use output::{node_progress, requester, state};
-pub(crate) use wait::{finish, follow};
+pub(crate) use wait::{finish, follow, require_success, watch};
 
 /// Subcommands of `muster operation`.
 #[derive(Debug, Subcommand)]
@@ -102,6 +102,6 @@ pub(crate) async fn cancel(
     print(&cancelled, &plain(&format!("{} cancelled; running jobs run to completion", cancelled.name())), console)
 }
 
-fn print(operation: &Operation, text: &str, console: &mut Console) -> Result<(), Failure> {
+pub(crate) fn print(operation: &Operation, text: &str, console: &mut Console) -> Result<(), Failure> {
     console.print_result("Operation", operation, &plain(&operation.name()), text)
 }

@@ -76,7 +76,7 @@ const USER_RPCS: &[(&str, UserRole, Reach, Cost, &str)] = &[
     (TOKENS, Admin, Trust, Change, "CreateServerToken"),
     (JOBS, Viewer, Own, Read, "ListJobs ListLocks"),
     // Some job kinds require a higher role.
-    (JOBS, Approver, Own, Change, "SubmitJob CancelJob"),
+    (JOBS, Approver, Own, Change, "SubmitJob"),
     (JOBS, Admin, Own, Change, "ReleaseLock"),
     (OPERATIONS, Viewer, Own, Read, "ListOperations GetOperation"),
     (OPERATIONS, Viewer, Own, Stream, "WatchOperation"),

@@ -329,10 +329,6 @@ muster_proto::impl_service!(
         async fn list_jobs(&self, request: Request<ListJobsRequest>) -> RpcResult<JobList> {
             jobs::api::list(&self.server, confine(&self.server, request)?)
         }
-
-        async fn cancel_job(&self, request: Request<CancelJobRequest>) -> RpcResult<Job> {
-            jobs::api::cancel(&self.server, confine(&self.server, request)?).await
-        }
     }
 );
 

@@ -145,7 +145,7 @@ fn sample_clusters(store: &StateStore, sampler: &mut FleetSampler, facts: &mut F
         store.read(|state| {
             let Some(cluster) = state.clusters.get(id) else { return };
             conditions.push((name.as_str(), condition::of_cluster(state, cluster, now_ms)));
-            match state.plan_maintenance(cluster, now_ms.max(state.now_ms)) {
+            match muster_planner::maintenance::plan(state, cluster, now_ms.max(state.now_ms)) {
                 Some(plan) if plan.blocking_wait(cluster).is_some() => stopped += 1,
                 Some(plan) if plan.expects_progress() => moved_ms.push(cluster.maintenance.moved_ms),
                 Some(_) | None => {}

@@ -77,6 +77,8 @@ impl Intent {
                 ));
             }
         };
+        let is_unattended = body.confirm_all_passes && matches!(mode, Mode::Unspecified | Mode::Undo);
+        let until = if is_unattended { until.max(Distrust) } else { until };
         let unknown = |_| OperationError::invalid("keys", "must be cluster, etcd, front-proxy or service-account");
         let named: BTreeSet<SigningKey> =
             body.keys.iter().map(|key| key.parse().map_err(unknown)).collect::<Result<_, _>>()?;

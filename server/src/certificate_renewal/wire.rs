@@ -76,7 +76,7 @@ fn renewal(state: &State, cluster: &str, node: &Node, now_ms: u64) -> (Renewal, 
             )
         }
         Some(Blocker::Busy(..) | Blocker::Waiting(_)) | None => {
-            return match state.renewal_failure(node) {
+            return match muster_planner::renewal::failure(state, node) {
                 Some((problem, _)) => {
                     let next = format!("`muster logs node/{name}`; to retry now: `muster cluster renew {cluster}`");
                     (Renewal::Failed, problem.to_string(), next)

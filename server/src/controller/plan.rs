@@ -14,11 +14,11 @@ use crate::{
     maintenance,
 };
 use muster_cluster::Cause;
+use muster_planner::backoff;
 use muster_state::{
     ClusterId, Command, NodeId, State,
     command::{JobOutcome, RecordDisconnection, Report, RetryNode, Sweep},
-    join::failure::backoff_ms,
-    record::{Cluster, Job, Node, StreamEnd},
+    record::{Cluster, Job, JobKind, Node, StreamEnd},
 };
 
 /// An action that the planner requests.
@@ -53,7 +53,11 @@ impl PlannedAction {
     /// Returns `None` during a snapshot, and during the backoff after a failed one.
     pub(crate) fn snapshot(view: PlanInput<'_>, cluster: &Cluster, since_ms: u64) -> Option<Self> {
         let (PlanInput { state, now_ms, .. }, snapshots) = (view, &cluster.snapshots);
-        let pause_ms = if snapshots.requested_ms < since_ms { 0 } else { backoff_ms(snapshots.failures) };
+        let pause_ms = if snapshots.requested_ms < since_ms {
+            0
+        } else {
+            backoff::delay_ms(JobKind::TakeSnapshot, snapshots.failures)
+        };
         let is_due =
             now_ms >= snapshots.requested_ms + pause_ms && state.snapshot_in_progress(cluster, now_ms).is_none();
         let node = state.snapshot_taker(cluster).ok().filter(|_| is_due)?.id.clone();
@@ -96,7 +100,8 @@ pub(super) fn plan_cluster(view: PlanInput<'_>, cluster: &Cluster) -> Vec<Planne
     planned.extend(locks::plan(view, cluster));
     planned.extend(maintenance::controller::plan(view, cluster));
     planned.extend(crate::restore::controller::plan(view, cluster));
-    planned.extend(view.state.plan_power(cluster, view.now_ms).into_iter().map(PlannedAction::propose));
+    planned
+        .extend(muster_planner::power::plan(view.state, cluster, view.now_ms).into_iter().map(PlannedAction::propose));
     planned
 }
 

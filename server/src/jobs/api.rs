@@ -1,11 +1,11 @@
 //! RPCs that create, list and cancel jobs, and force-release locks.
 
 use muster_proto::admin::v1::{
-    CancelJobRequest, Job, JobList, ListJobsRequest, ReleaseLockRequest, ReleaseLockResponse, SubmitJobRequest,
+    Job, JobList, ListJobsRequest, ReleaseLockRequest, ReleaseLockResponse, SubmitJobRequest,
 };
 use muster_state::{
     JobId, NodeId, State,
-    command::{CancelJob, ReleaseLock, SubmitJob},
+    command::{ReleaseLock, SubmitJob},
     record::{JobKind, Node, UserScope},
 };
 use tonic::{Request, Response, Status};
@@ -26,21 +26,12 @@ use crate::context::{OperationError, Server};
 
 pub(crate) async fn order(server: &Server, request: Request<SubmitJobRequest>) -> RpcResult<Job> {
     let by_administrator = !workers_only(server, &request);
-    let (request, SubmitJobRequest { node, kind, argument, after, .. }) = read_mutation(server, request)?;
+    let (request, SubmitJobRequest { node, kind, .. }) = read_mutation(server, request)?;
     let node = server.store.read(|state| resolve::node_id(state, "node", &node))?;
     let kind: JobKind = kind.parse().map_err(|_| OperationError::invalid("kind", "is not known to this server"))?;
-    let after = (!after.is_empty()).then_some(JobId(after));
-    let command = SubmitJob { node, kind, argument, after, by_administrator };
+    let command = SubmitJob { node, kind, by_administrator };
     let number = server.store.propose_for(request, command).await?;
     Ok(view(server, &JobId::numbered(number)))
-}
-
-pub(crate) async fn cancel(server: &Server, request: Request<CancelJobRequest>) -> RpcResult<Job> {
-    let by_administrator = !workers_only(server, &request);
-    let (request, body) = read_mutation(server, request)?;
-    let job = JobId(body.job);
-    server.store.propose_for(request, CancelJob { job: job.clone(), by_administrator }).await?;
-    Ok(view(server, &job))
 }
 
 /// Renders the job's current state, or only its id if the job has been pruned.

@@ -18,15 +18,15 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
 use muster_cluster::maintenance::drain::{Drained, NAMES_MAX};
+use muster_planner::maintenance::MaintenancePlan;
 use muster_state::{
     ClusterId, State,
     command::{RecordDrain, RecordInspection},
-    maintenance::{MaintenancePlan, record::Step},
+    maintenance::record::Step,
 };
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::ca_rotation::kubernetes::why_publication_waits;
 use crate::context::Server;
 use crate::kubernetes::{error::LinkError, etcd::Observer, http_calls::list, nodes::NodeCache};
 
@@ -56,7 +56,7 @@ pub(crate) async fn reconcile(
         let started_ms = store.now_ms();
         let due = store.read(|state| {
             let cluster = state.clusters.get(id)?;
-            let planned = state.plan_maintenance(cluster, started_ms)?;
+            let planned = muster_planner::maintenance::plan(state, cluster, started_ms)?;
             let next_poll = Instant::now() + Duration::from_millis(planned.next_poll_in_ms(cluster, started_ms));
             let MaintenancePlan { nodes, plan, .. } = planned;
             // Only a list that began after a restore or a reboot shows its result.
@@ -66,7 +66,9 @@ pub(crate) async fn reconcile(
             }
             let key_check = plan.key_check.map(|at| nodes[at].id.clone());
             let leaving = nodes.iter().filter(|node| node.maintenance.removal.is_some()).map(|node| node.label());
-            let sync = plan.sync.then(|| (state.node_sync(cluster, started_ms), leaving.collect::<Vec<String>>()));
+            let sync = plan.sync.then(|| {
+                (muster_planner::maintenance::node_sync(state, cluster, started_ms), leaving.collect::<Vec<String>>())
+            });
             Some((sync, plan.inspection, key_check, next_poll))
         });
         let Some((sync, inspects, key_check, next_poll)) = due else {
@@ -96,7 +98,7 @@ pub(crate) async fn reconcile(
     }
 }
 
-/// Adds to `found` the Nodes with a DNS replica during a CA rotation, and what its next pass waits for until they are spread.
+/// Adds to `found` the Nodes with a DNS replica, and what kubelets wait for until those are spread, if any work needs that.
 async fn observe_dns(
     client: &Client,
     server: &Server,
@@ -104,25 +106,22 @@ async fn observe_dns(
     spreader: &mut dns::Spreader,
     mut found: Drained,
 ) -> Result<Drained, LinkError> {
-    let (store, now_ms) = (&server.store, server.store.now_ms());
-    let rotation = store.read(|state| {
-        let cluster = state.clusters.get(id).filter(|it| it.rolling_rotation().is_some())?;
-        Some((cluster.maintenance.running()?.run, cluster.spreads_dns()))
-    });
-    let Some((run, spreads)) = rotation else { return Ok(found) };
+    let store = &server.store;
+    let need_in = |state: &State| muster_planner::maintenance::dns::need(state, state.clusters.get(id)?);
+    let Some(need) = store.read(need_in) else { return Ok(found) };
     let replicas = list::<Pod>(client, &pod::dns_replicas()).await?;
-    let held = |state: &State| {
-        // Without a controller manager, an evicted replica stays an endpoint.
-        let restarted = state
-            .clusters
-            .get(id)
-            .filter(|it| !it.maintenance.gate.leases.is_empty() || state.exclusive_job(id).is_some());
-        restarted
-            .map(|cluster| state.lease_wait(cluster).to_string())
-            .or_else(|| why_publication_waits(state, id, now_ms))
-    };
-    if spreads && found.addons.is_none() {
-        found.addons = spreader.step(client, run, &replicas, || store.read(held)).await?;
+    if need.spreads {
+        let now_ms = store.now_ms();
+        let held = |state: &State| match need_in(state).zip(state.clusters.get(id)) {
+            Some((current, cluster)) if current == need => {
+                need.why_eviction_waits(state, cluster, now_ms).map(|why| why.to_string())
+            }
+            _ => Some("the work has changed".to_owned()),
+        };
+        // While kube-proxy or CoreDNS is not ready, a replica that moves may not start again.
+        let broken = found.addons.as_ref().map(|problem| problem.message.clone());
+        let held = || broken.or_else(|| store.read(held));
+        found.dns_wait = spreader.step(client, need.since_ms, &replicas, held).await?;
     }
     let nodes = replicas.iter().filter(|it| !pod::is_terminating(it)).map(pod::node_name).filter(|it| !it.is_empty());
     found.dns_nodes = BTreeSet::from_iter(nodes).into_iter().take(NAMES_MAX).map(str::to_owned).collect();

@@ -4,6 +4,7 @@
 use muster_cluster::configuration::difference::{Difference, keep_lines};
 use muster_cluster::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
 use muster_cluster::release::{EtcdStep, EtcdVerdict, VersionNumbers};
+use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait};
 use muster_proto::admin::v1::{
     ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, NodeMaintenance,
     Rollout as WireUpgrade, SafetyPause, node_maintenance::Step as WireStep, rollout::Stage as WireStage,
@@ -12,11 +13,9 @@ use muster_state::{
     PauseReason, State,
     command::Publication,
     disruption::{Override, PoolUsage, Rule},
-    maintenance::{
-        Machine, MaintenancePlan, RolloutView, UpdateResult, Wait,
-        record::{Purpose, Rollout, StageEntry, Step},
-    },
-    record::{Cluster, JobKind, Node},
+    maintenance::record::{Purpose, Rollout, StageEntry, Step},
+    message::msg,
+    record::{Cluster, JobKind, Node, Operation},
 };
 
 use super::rollout_plan::format_names;
@@ -51,8 +50,8 @@ pub(crate) fn parse_drain_options(options: Option<WireDrainOptions>) -> Result<D
 
 /// Renders a cluster's maintenance status, or returns `None` if there is nothing to report.
 pub fn of_cluster(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterMaintenance> {
-    let (record, maintenance_plan) = (&cluster.maintenance, state.plan_maintenance(cluster, now_ms));
-    let machines = maintenance_plan.as_ref().map_or(&[][..], |maintenance_plan| &maintenance_plan.view.machines);
+    let (record, maintenance_plan) = (&cluster.maintenance, muster_planner::maintenance::plan(state, cluster, now_ms));
+    let machines = maintenance_plan.as_ref().map_or(&[][..], |maintenance_plan| &maintenance_plan.view.nodes);
     let mut rendered = ClusterMaintenance {
         paused: record.paused,
         safety_pauses: safety_pauses(state, cluster),
@@ -171,18 +170,18 @@ pub fn outdated_runtimes(state: &State, cluster: &Cluster) -> Option<String> {
     ))
 }
 
-fn count(machines: &[Machine], counts: impl Fn(&Machine) -> bool) -> u32 {
+fn count(machines: &[NodeView], counts: impl Fn(&NodeView) -> bool) -> u32 {
     u32::try_from(machines.iter().filter(|machine| counts(machine)).count()).unwrap_or(u32::MAX)
 }
 
-fn upgrade(upgrade: &Rollout, machines: &[Machine]) -> WireUpgrade {
+fn upgrade(upgrade: &Rollout, machines: &[NodeView]) -> WireUpgrade {
     let stage = |entry: &StageEntry| WireStage {
         version: entry.version.clone(),
         generation: entry.generation,
         name: entry.stage.to_string(),
         began: timestamp(entry.at_ms),
     };
-    let is_updated = |machine: &Machine| machine.result == UpdateResult::Updated;
+    let is_updated = |machine: &NodeView| machine.result == UpdateResult::Updated;
     WireUpgrade {
         from: upgrade.from.clone(),
         to: upgrade.to().to_owned(),
@@ -218,6 +217,7 @@ impl WaitFormatter<'_> {
             ),
             Wait::Leases => self.cluster_gate(&state.lease_wait(cluster).to_string()),
             Wait::Addons => self.cluster_gate(self.addon_wait()),
+            Wait::Dns => self.cluster_gate(&self.dns_wait()),
             Wait::Drains(at) => format!("{} restarts after the running drains", maintenance_plan.nodes[at].label()),
             Wait::Workers(at) => format!("the only control plane, {}, goes last", maintenance_plan.nodes[at].label()),
             Wait::Failed(at) | Wait::Pods(at) | Wait::Return(at) | Wait::Job(at) => self.activity(at),
@@ -332,6 +332,11 @@ impl WaitFormatter<'_> {
         problem.map_or("checking that the add-ons have rolled out", |problem| &problem.message)
     }
 
+    fn dns_wait(&self) -> String {
+        let why = &self.cluster.maintenance.gate.dns_wait;
+        if why.is_empty() { msg::dns_not_observed().to_string() } else { why.to_string() }
+    }
+
     fn through_link(&self, what: &str) -> String {
         match self.cluster.link.as_ref().filter(|_| !self.cluster.is_connected()) {
             None => what.to_owned(),
@@ -352,7 +357,7 @@ impl WaitFormatter<'_> {
     /// down for a reason other than maintenance.
     fn budget(&self, pool: usize) -> String {
         let MaintenancePlan { nodes, view, .. } = self.maintenance_plan;
-        let down = nodes.iter().zip(&view.machines).filter(|(_, it)| it.pool == pool && it.availability.is_down());
+        let down = nodes.iter().zip(&view.nodes).filter(|(_, it)| it.pool == pool && it.availability.is_down());
         let others = down
             .filter(|(node, it)| !it.is_in_cycle() && (node.maintenance_job().is_none() || node.attached.is_none()))
             .take(LISTED_NAMES_MAX)
@@ -378,7 +383,9 @@ impl WaitFormatter<'_> {
     /// Returns the command that a user should run to unblock maintenance. `wait` is the reason why
     /// it is blocked.
     fn suggested_command(&self, wait: Wait) -> String {
-        let cancel = format!("`muster cluster cancel {}`", self.cluster.spec.name);
+        let kind = self.cluster.maintenance.running().map(Rollout::kind);
+        let operation = self.state.open_operations(&self.cluster.id).find(|operation| Some(operation.kind) == kind);
+        let cancel = format!("`muster operation cancel {}`", operation.map_or_else(|| "ID".to_owned(), Operation::id));
         let has_local_changes = |at: usize| {
             let job = self.maintenance_plan.nodes[at].jobs.iter().rfind(|job| job.is_maintenance());
             job.is_some_and(|job| job.kind.prepares_update())
@@ -388,13 +395,13 @@ impl WaitFormatter<'_> {
         // The rotation's command repeats only its own jobs.
         let is_of_rotation = self.cluster.pki.rotation.is_some()
             && !matches!(wait, Wait::Failed(at) if !self.maintenance_plan.nodes[at].has_failed_rotation());
-        let is_draining = |at: usize| self.maintenance_plan.view.machines[at].step() == Some(Step::Draining);
+        let is_draining = |at: usize| self.maintenance_plan.view.nodes[at].step() == Some(Step::Draining);
         match wait {
             Wait::Failed(at) if is_draining(at) => {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("fix the Pod or repeat the command with other drain options, then: `muster node retry {node}`")
             }
-            Wait::Failed(at) if self.maintenance_plan.view.machines[at].leaving.is_some() => {
+            Wait::Failed(at) if self.maintenance_plan.view.nodes[at].leaving.is_some() => {
                 let node = self.maintenance_plan.nodes[at].label();
                 format!("`muster logs {node}`, and once it is fixed: `muster node remove {node}`")
             }
@@ -447,7 +454,7 @@ fn current_activity(state: &State, node: &Node) -> String {
             (Some(_), phase) => format!("{} is running ({})", job.kind, muster_cluster::claim::word(phase)),
         };
     }
-    if let Some(why) = state.removal_wait(node) {
+    if let Some(why) = muster_planner::removal::wait(state, node) {
         return why.to_string();
     }
     let Some(cycle) = &own.cycle else {

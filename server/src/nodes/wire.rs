@@ -210,7 +210,7 @@ struct PoolView<'a> {
 impl<'a> PoolView<'a> {
     fn of(state: &'a State, node: &'a Node) -> Self {
         let spec = |cluster| state.clusters.get(cluster).map(|cluster| &cluster.spec);
-        match &state.undoable(node).unwrap_or(node).approval_status {
+        match &state.restorable_node(node).unwrap_or(node).approval_status {
             ApprovalStatus::Admitted(placement) => {
                 Self { spec: spec(&placement.cluster), pool: &placement.pool, role: Some(placement.role) }
             }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use muster_cluster::ca_rotation::AWAITING_CONFIRMATION;
+use muster_planner::maintenance::steps::Steps;
 use muster_proto::admin::v1::{
     ClusterMaintenance, Operation as Wire,
     control_plane_certificates::Renewal,
@@ -10,10 +12,9 @@ use muster_proto::admin::v1::{
 };
 use muster_state::{
     ClusterId, State,
-    maintenance::patch::PatchStage,
     operation::Kind,
     power::{Task, record::Step as PowerStep},
-    record::{Cluster, Node, Operation, Outcome},
+    record::{Cluster, Node, Operation, OperationStep, Outcome, StepProgress},
 };
 
 use crate::{api::wire::time::timestamp, certificate_renewal, maintenance, restore};
@@ -37,6 +38,12 @@ fn outcome(outcome: Option<&Outcome>) -> (i32, String) {
         Some(Outcome::Aborted(_)) => WireOutcome::Aborted,
     };
     (kind.into(), outcome.map(|outcome| outcome.message().to_string()).unwrap_or_default())
+}
+
+fn await_confirmation(wire: &mut Wire, cluster: &Cluster) {
+    AWAITING_CONFIRMATION.clone_into(&mut wire.stage);
+    "both versions of the keys are trusted until you confirm its next pass".clone_into(&mut wire.stopped);
+    wire.next = format!("`muster cluster rotate-ca {}`", cluster.spec.name);
 }
 
 impl<'a> Renderer<'a> {
@@ -70,14 +77,14 @@ impl<'a> Renderer<'a> {
 
     fn add_progress(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         match operation.kind {
+            Kind::CaRotation if cluster.rolling_rotation().is_none() => await_confirmation(wire, cluster),
             Kind::Upgrade | Kind::ConfigurationChange | Kind::CaRotation => self.rollout(wire, cluster),
             Kind::Drain | Kind::Reboot | Kind::Uncordon | Kind::Removal => self.cycles(wire, cluster, operation),
-            Kind::Patch => self.patch(wire, cluster, operation),
+            kind if kind.drains() => self.drained_steps(wire, cluster, operation),
             Kind::CertificateRenewal => self.renewal(wire, cluster, operation),
             Kind::Restore => self.restore(wire, cluster),
             _ if !operation.machines.is_empty() => self.machines(wire, cluster, operation),
-            // Other kinds describe their nodes in the state crate.
-            _ => self.statuses(wire, operation),
+            _ => self.statuses(wire, cluster, operation),
         }
         wire.retries = self.state.operation_retries(operation);
         if !wire.stopped.is_empty() {
@@ -124,11 +131,13 @@ impl<'a> Renderer<'a> {
         wire.waits = all.waits;
     }
 
-    fn patch(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+    fn drained_steps(&mut self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
         let ClusterMaintenance { waits, stopped, next, .. } = self.maintenance(cluster);
-        let stages = operation.patch.iter().flat_map(|patch| &patch.nodes).filter(|(id, _)| operation.is_pending(id));
-        let is_downloading = stages.map(|(_, (_, stage))| *stage).all(|stage| stage == PatchStage::Download);
-        (if is_downloading { "download" } else { "install" }).clone_into(&mut wire.stage);
+        let mut steps = operation.targets.keys().filter_map(|id| operation.step_of(id));
+        let is_downloading = steps.all(|step| matches!(step, OperationStep::Job(_)));
+        if operation.kind == Kind::Patch {
+            (if is_downloading { "download" } else { "install" }).clone_into(&mut wire.stage);
+        }
         // The failure of any node holds back the nodes that are not urgent.
         let is_stopped = |node: &Node| {
             node.maintenance.failure.is_some() || operation.targets.get(&node.id).is_some_and(|it| !it.is_urgent)
@@ -137,7 +146,7 @@ impl<'a> Renderer<'a> {
             (wire.stopped, wire.next) = (stopped, next);
         }
         wire.waits = waits;
-        self.statuses(wire, operation);
+        self.statuses(wire, cluster, operation);
     }
 
     fn renewal(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
@@ -172,16 +181,19 @@ impl<'a> Renderer<'a> {
         tasks.sort_by_key(|task| {
             (matches!(task.step(), Some(PowerStep::AwaitSlot | PowerStep::AwaitTurn)), task.is_pending_cut())
         });
-        let status = |task: Task<'_>| Some(format!("{}: {}", task.name, self.state.power_status(task, self.now_ms)?));
+        let status = |task: Task<'_>| {
+            Some(format!("{}: {}", task.name, muster_planner::power::status(self.state, task, self.now_ms)?))
+        };
         wire.waits = tasks.into_iter().take(LISTED_WAITS_MAX).filter_map(status).collect();
     }
 
-    fn statuses(&self, wire: &mut Wire, operation: &Operation) {
-        let status = |node: &Node| Some((node.label(), self.state.target_status(operation, node)?));
+    fn statuses(&self, wire: &mut Wire, cluster: &Cluster, operation: &Operation) {
+        let steps = Steps::new(self.state, cluster, self.now_ms);
+        let status = |node: &Node| Some((node.label(), steps.status(operation, node)?));
         // Explaining why a node has not begun may count its whole pool.
         let has_begun = |node: &&Node| {
-            let is_own = |kind| node.jobs.iter().any(|job| job.kind == kind && job.created_ms >= operation.created_ms);
-            operation.kind.job().is_none_or(is_own)
+            let target = operation.targets.get(&node.id);
+            target.is_none_or(|target| target.steps.is_empty() || target.progress != StepProgress::Queued)
         };
         let (begun, queued): (Vec<&Node>, Vec<&Node>) = self.state.pending_nodes(operation).partition(has_begun);
         for (name, (text, has_failed)) in
@@ -199,8 +211,9 @@ impl<'a> Renderer<'a> {
     }
 }
 
-/// Returns the cluster's first operation that a failed job has stopped, without stopping its other maintenance.
-pub(crate) fn stopped_by_job(state: &State, cluster: &ClusterId, now_ms: u64) -> Option<Wire> {
-    let (mut renderer, open) = (Renderer::new(state, now_ms), state.open_operations(cluster));
-    open.filter(|it| it.kind.job().is_some()).filter_map(|it| renderer.render(it)).find(|it| !it.stopped.is_empty())
+/// Returns the cluster's first operation that has stopped without stopping its other maintenance.
+pub(crate) fn stopped_alone(state: &State, cluster: &ClusterId, now_ms: u64) -> Option<Wire> {
+    let mut renderer = Renderer::new(state, now_ms);
+    let open = state.open_operations(cluster).filter(|it| it.kind.job().is_some() || it.kind == Kind::CaRotation);
+    open.filter_map(|operation| renderer.render(operation)).find(|operation| !operation.stopped.is_empty())
 }

@@ -1,10 +1,11 @@
 //! Renders the places of absent nodes, and the power cuts that wait, for the admin API.
 
+use muster_planner::power::BOOT_TIMEOUT_MS;
 use muster_proto::admin::v1::{HeldPlace, PendingPowerCut};
 use muster_state::{
     NodeName, State,
     power::{
-        BOOT_TIMEOUT_MS, Task,
+        Task,
         record::{Absence, Place},
     },
     record::Cluster,
@@ -23,7 +24,7 @@ pub(crate) fn held_places(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<
         let is_expected =
             task.is_some() || node.is_some_and(|node| node.attached.is_some() || place.cause == Absence::Replacement);
         let gate = node.and_then(|node| node.maintenance.cycle.as_ref()).map(|cycle| &cycle.waits_for);
-        let status = task.and_then(|task| state.power_status(task, now_ms));
+        let status = task.and_then(|task| muster_planner::power::status(state, task, now_ms));
         let message = match (status.as_ref().or(gate).filter(|it| !it.is_empty()), node) {
             (Some(status), _) => status.to_string(),
             (None, None) => "no node has that name".to_owned(),
@@ -48,7 +49,7 @@ pub(crate) fn pending_cuts(state: &State, cluster: &Cluster, now_ms: u64) -> Vec
         Some(PendingPowerCut {
             node_name: task.name.to_string(),
             operation: task.operation.id(),
-            message: state.power_status(task, now_ms)?.to_string(),
+            message: muster_planner::power::status(state, task, now_ms)?.to_string(),
             expires: state.cut_deadline_ms(task, now_ms).and_then(timestamp),
         })
     };

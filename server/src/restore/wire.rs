@@ -12,13 +12,14 @@ use crate::{api::wire::time::timestamp, etcd_backup};
 /// Renders the cluster's running or last restore, if any.
 pub(crate) fn status(state: &State, cluster: &Cluster, now_ms: u64) -> Option<ClusterRestore> {
     let restore = cluster.restore.as_ref()?;
-    let (message, blocked) = match state.restore_progress(cluster, now_ms).filter(|_| restore.is_running()) {
-        None => (restore.problem.to_string(), false),
-        Some(RestoreProgress::Due(_)) => (String::new(), false),
-        Some(RestoreProgress::Snapshot) => ("taking a new etcd snapshot".to_owned(), false),
-        Some(RestoreProgress::Waiting(why)) => (why.to_string(), false),
-        Some(RestoreProgress::Blocked(why)) => (why.to_string(), true),
-    };
+    let (message, blocked) =
+        match muster_planner::restore::progress(state, cluster, now_ms).filter(|_| restore.is_running()) {
+            None => (restore.problem.to_string(), false),
+            Some(RestoreProgress::Due(_)) => (String::new(), false),
+            Some(RestoreProgress::Snapshot) => ("taking a new etcd snapshot".to_owned(), false),
+            Some(RestoreProgress::Waiting(why)) => (why.to_string(), false),
+            Some(RestoreProgress::Blocked(why)) => (why.to_string(), true),
+        };
     let stage = match restore.stage {
         RestoreStage::Prepare => Stage::Prepare,
         RestoreStage::Stop => Stage::Stop,

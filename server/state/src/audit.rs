@@ -82,8 +82,7 @@ impl Action {
             Command::SetBmc(it) => msg::bmc_of_node(&it.name, &cluster(&it.cluster), &it.describe()),
             Command::RequestPower(it) => it.describe(&cluster(&it.cluster)),
             Command::AdvancePower(it) => it.describe(state)?,
-            Command::SubmitJob(it) => msg::job_for_node(&it.kind, &it.argument, &node(&it.node)),
-            Command::CancelJob(it) => it.job.to_message(),
+            Command::SubmitJob(it) => msg::job_for_node(&it.kind, &node(&it.node)),
             Command::CancelOperation(it) => crate::operation::commands::describe(state, it.operation)?,
             Command::RetryOperation(it) => crate::operation::commands::describe(state, it.operation)?,
             Command::RenewCertificates(it) => {

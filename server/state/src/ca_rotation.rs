@@ -14,8 +14,9 @@ use muster_cluster::{JobArgument, JobKinds, ca_rotation::SigningKey};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, TokenId,
+    conflict::NewWork,
     disruption::{Override, control_planes::why_unable},
-    maintenance::{commands::advance_maintenance::require, record::Cycle},
+    maintenance::{commands::advance_maintenance::require, record::Cycle, tasks::TaskNeed},
     message::{Message, msg},
     record::{CaCertificate, Cluster, Job, JobInput, JobKind, JobState, Node},
 };
@@ -184,7 +185,8 @@ impl Cluster {
 }
 
 impl Node {
-    fn failed_job(&self, kind: JobKind) -> Option<&Job> {
+    /// Returns the node's last job of this kind, if that has failed.
+    pub(crate) fn failed_job(&self, kind: JobKind) -> Option<&Job> {
         self.jobs.iter().rfind(|job| job.kind == kind).filter(|job| job.state == JobState::Failed)
     }
 }
@@ -237,21 +239,26 @@ impl State {
         next <= until
     }
 
-    /// Returns the job with which `node` catches up on a pass that it has missed, unless it must back off.
-    pub(crate) fn missed_keys_job(&self, node: &Node, now_ms: u64) -> Option<JobKind> {
-        let cluster = self.clusters.get(&node.placement()?.cluster)?;
-        let kind = JOBS.into_iter().find(|kind| cluster.lacks_keys(node, *kind))?;
-        let is_settled =
-            cluster.rolling_rotation().is_none() && cluster.pki.rotation.as_ref().is_none_or(|it| it.is_verified);
-        let is_free = why_unable(node, kind).is_none()
-            && self.why_secrets_are_withheld(node).is_none()
-            && node.maintenance.removal.is_none()
-            && !node.open_jobs().any(|job| job.kind.updates_pki())
-            && node.failed_job(kind).is_none_or(|job| now_ms >= job.retry_at_ms());
-        (is_settled && is_free && self.why_keys_are_stale(cluster).is_none()).then_some(kind)
+    /// Returns the need for a job of this kind, with which `node` catches up on a pass that it has missed.
+    pub(crate) fn missed_keys_need<'a>(
+        &self,
+        cluster: &Cluster,
+        node: &'a Node,
+        kind: JobKind,
+    ) -> Option<TaskNeed<'a>> {
+        JOBS.into_iter().find(|kind| cluster.lacks_keys(node, *kind)).filter(|first| *first == kind)?;
+        let is_settled = cluster.pki.rotation.as_ref().is_none_or(|it| it.is_verified);
+        let is_free = self.why_secrets_are_withheld(node).is_none()
+            && NewWork::KeyUpdate.may_start(cluster, Some(node))
+            && !node.open_jobs().any(|job| job.kind.updates_pki());
+        (is_settled && is_free && self.why_keys_are_stale(cluster).is_none()).then(|| TaskNeed {
+            overrides: vec![Override::Repair],
+            previous: node.failed_job(kind),
+            ..TaskNeed::default()
+        })
     }
 
-    /// Gives a node a job of the rotation, as a part of the running rollout or else as a task.
+    /// Gives a node a job of the rotation's running rollout.
     pub(crate) fn start_rotation_job(
         &mut self,
         cluster: &ClusterId,
@@ -259,20 +266,16 @@ impl State {
         kind: JobKind,
     ) -> Result<(), Refusal> {
         let (cluster, node) = (self.cluster(cluster)?, self.node(id)?);
-        let (input, overrides) = if let Some(rollout) = cluster.maintenance.running().filter(|it| it.rotation.is_some())
-        {
-            // A kubelet that restarts earlier could get tokens from an API server with the old key.
-            let is_in_order = kind == JobKind::UpdateControlPlanePki || self.are_control_planes_updated(cluster);
-            let is_idle = node.maintenance_job().is_none() && node.maintenance.failure.is_none();
-            require(cluster.rotation_needs(node).contains(kind) && is_in_order && is_idle)?;
-            (JobInput::Maintenance(JobArgument::None), rollout.overrides())
-        } else {
-            require(self.missed_keys_job(node, self.now_ms) == Some(kind))?;
-            (JobInput::Task(JobArgument::None), &[Override::Repair][..])
+        let Some(rollout) = cluster.rolling_rotation().and(cluster.maintenance.running()) else {
+            return require(false);
         };
-        let (permit, failures) =
-            (self.permit(id, kind, overrides)?, node.failed_job(kind).map_or(0, |job| job.failures));
-        self.add_job(permit, |job| Job { input, failures, ..job });
+        // A kubelet that restarts earlier could get tokens from an API server with the old key.
+        let is_in_order = kind == JobKind::UpdateControlPlanePki || self.are_control_planes_updated(cluster);
+        let is_idle = node.maintenance_job().is_none() && node.maintenance.failure.is_none();
+        require(cluster.rotation_needs(node).contains(kind) && is_in_order && is_idle)?;
+        let permit = self.permit(id, kind, rollout.overrides())?;
+        let failures = node.failed_job(kind).map_or(0, |job| job.failures);
+        self.add_job(permit, |job| Job { input: JobInput::Maintenance(JobArgument::None), failures, ..job });
         self.refresh_if_exclusive(kind, id);
         Ok(())
     }

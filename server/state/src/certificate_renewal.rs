@@ -15,15 +15,10 @@ use muster_cluster::{
 use crate::{
     Blocker, JobId, NodeId, PauseReason, Reason, Refusal, State,
     disruption::{Override, control_planes::why_unable},
-    message::{Message, msg},
+    maintenance::tasks::TaskNeed,
+    message::msg,
     record::{Job, JobInput, JobKind, JobState, Node, Renewal},
 };
-
-/// The backoff after the first failed renewal, in milliseconds. It doubles with each failure.
-const RENEWAL_BACKOFF_MS: u64 = 10 * 1000;
-/// The maximum backoff after a failed renewal, in milliseconds. It is long because each retry may
-/// restart control plane components and adds events.
-const RENEWAL_BACKOFF_MAX_MS: u64 = 3600 * 1000;
 
 impl Node {
     /// Returns the node's certificates of the given kind, as last reported by its agent.
@@ -111,40 +106,25 @@ impl State {
     }
 
     /// Returns the job of the node's unfinished renewal, if that job has ended without completing it.
-    fn failed_renewal<'a>(&self, node: &'a Node) -> Option<&'a Job> {
+    pub fn failed_renewal<'a>(&self, node: &'a Node) -> Option<&'a Job> {
         let since_ms = self.renewal(node)?.requested_ms;
         let last = node.jobs.iter().rfind(|job| job.kind == JobKind::RenewCertificates);
         last.filter(|job| matches!(job.state, JobState::Failed | JobState::Done) && job.finished_ms > since_ms)
     }
 
-    /// Returns why the node's last renewal failed, and when it is retried, in Unix milliseconds.
-    /// `u64::MAX` means only at a user's request.
-    pub fn renewal_failure(&self, node: &Node) -> Option<(Message, u64)> {
-        let job = self.failed_renewal(node)?;
-        // Repeating a renewal that did not help would only restart the control plane again.
-        if job.state == JobState::Done {
-            return Some((msg::renewed_certificates_already_due(), u64::MAX));
-        }
-        let pause_ms = RENEWAL_BACKOFF_MS.saturating_mul(2u64.saturating_pow(job.failures.saturating_sub(1)));
-        Some((job.evidence.message.clone(), job.finished_ms.saturating_add(pause_ms.min(RENEWAL_BACKOFF_MAX_MS))))
-    }
-
-    /// Returns when the node's first certificate expires, in Unix milliseconds, if its renewal can start now.
-    pub(crate) fn renewal_deadline_ms(&self, node: &Node, now_ms: u64) -> Option<u64> {
-        let is_due = self.needs_renewal(node, now_ms)
-            && self.renewal_failure(node).is_none_or(|(_, retry_at_ms)| retry_at_ms <= now_ms)
-            && self.renewal_blocker(node, now_ms).is_none();
-        is_due.then(|| node.first_to_expire(CertificateKind::Renewable).map_or(0, |first| first.ends_ms))
+    /// Returns the need for the renewal of a control plane's certificates, if nothing blocks it.
+    pub(crate) fn renewal_need<'a>(&self, node: &'a Node, now_ms: u64) -> Option<TaskNeed<'a>> {
+        let is_due = node.is_control_plane() && self.needs_renewal(node, now_ms);
+        (is_due && self.renewal_blocker(node, now_ms).is_none()).then(|| TaskNeed {
+            overrides: self.renewal_overrides(node, now_ms),
+            previous: self.failed_renewal(node),
+            ..TaskNeed::default()
+        })
     }
 
     /// Gives a control plane the job that renews its certificates, and returns the job number. `extra`
-    /// adds to the renewal's own overrides. The job waits for the job `after`.
-    pub(crate) fn start_renewal(
-        &mut self,
-        id: &NodeId,
-        extra: &[Override],
-        after: Option<JobId>,
-    ) -> Result<u64, Refusal> {
+    /// adds to the renewal's own overrides.
+    pub(crate) fn start_renewal(&mut self, id: &NodeId, extra: &[Override]) -> Result<u64, Refusal> {
         let (node, kind) = (self.node(id)?, JobKind::RenewCertificates);
         let overrides = [&self.renewal_overrides(node, self.now_ms), extra].concat();
         if let Some(blocker) = self.renewal_blocker_with(node, &overrides, self.now_ms) {
@@ -153,8 +133,7 @@ impl State {
         let (permit, failures) =
             (self.permit(id, kind, &overrides)?, self.failed_renewal(node).map_or(0, |it| it.failures));
         self.renewal_mut(id);
-        let number =
-            self.add_job(permit, |job| Job { input: JobInput::Order(JobArgument::None), after, failures, ..job });
+        let number = self.add_job(permit, |job| Job { input: JobInput::Order(JobArgument::None), failures, ..job });
         self.node_event(false, Reason::JobSubmitted, msg::job_requested(&JobId::numbered(number), &kind), id);
         self.refresh_if_exclusive(kind, id);
         Ok(number)

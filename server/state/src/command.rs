@@ -216,7 +216,6 @@ commands! {
     SignOut: Spares, NoGrant -> (),
     Report: Changes, NoGrant -> (),
     SubmitJob: Changes, NoGrant -> u64,
-    CancelJob: Spares, NoGrant -> (),
     CancelOperation: Spares, NoGrant -> (),
     RetryOperation: Changes, NoGrant -> (),
     RenewCertificates: Changes, NoGrant -> (),
@@ -359,7 +358,6 @@ pub use crate::fleet::commands::Resealed;
 pub use crate::fleet::commands::RotateCa;
 pub use crate::fleet::commands::StartEpoch;
 pub use crate::install::commands::{AdvanceInstall, WipeDisk};
-pub use crate::jobs::commands::CancelJob;
 pub use crate::jobs::commands::GrantLock;
 pub use crate::jobs::commands::ReleaseLock;
 pub use crate::jobs::commands::SubmitJob;

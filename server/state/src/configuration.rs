@@ -21,6 +21,7 @@ use muster_cluster::{
 
 use crate::{
     ClusterId, PauseReason, State,
+    conflict::NewWork,
     maintenance::record::Stage,
     message::{Message, msg},
     record::{Cluster, Condition, Generation, Node, Pool},
@@ -232,7 +233,7 @@ impl Cluster {
 
     /// Returns the kubeadm patches directory of `node`, according to the last configuration that
     /// was fully rolled out. Empty if the node has none.
-    pub(crate) fn patches_of(&self, node: &Node) -> String {
+    pub fn patches_of(&self, node: &Node) -> String {
         let pool = node.placement().and_then(|place| self.spec.pool(&place.pool));
         pool.map(|pool| self.configuration.published.settings.local(pool).patches).unwrap_or_default()
     }
@@ -380,11 +381,7 @@ impl State {
     /// node joined during that rollout.
     pub fn has_missed_generation(&self, cluster: &Cluster) -> bool {
         let (configuration, last) = (&cluster.configuration, cluster.maintenance.rollout.as_ref());
-        if cluster.maintenance.running().is_some()
-            || cluster.safety_pause().is_some()
-            || cluster.pki.rotation.is_some()
-            || self.nodes_ahead(cluster).next().is_some()
-        {
+        if !NewWork::AutomaticRollout.may_start(cluster, None) || self.nodes_ahead(cluster).next().is_some() {
             return false;
         } else if configuration.is_deferred {
             return cluster.is_connected() && !cluster.has_running_restore() && self.changes_only_hosts(cluster);

@@ -8,7 +8,7 @@
 //! [places](crate::power::record::Place) of absent nodes.
 
 mod budget;
-pub(crate) mod control_planes;
+pub mod control_planes;
 pub(crate) mod messages;
 
 use std::fmt;

@@ -4,32 +4,21 @@
 pub(crate) mod commands;
 pub mod record;
 
-use muster_cluster::{
-    JobArgument,
-    drift::{CA_LOST, ClusterSettings},
-};
+use muster_cluster::drift::{CA_LOST, ClusterSettings};
 
 use crate::{
-    Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
-    disruption::control_planes::why_unable,
+    Change, ClusterId, NodeId, NodeName, Reason, State,
+    conflict::NewWork,
     facts::Preflight,
     limits,
-    maintenance::commands::advance_maintenance::require,
+    maintenance::tasks::TaskNeed,
     message::{Message, msg},
-    record::{Cluster, Job, JobInput, JobKind, JobState, Node, Origin, Relabel},
+    record::{Cluster, Job, JobKind, Node, Origin, Relabel},
 };
 
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
-
-/// How long a manual Kubernetes upgrade is assumed to last after a node reports a new version.
-/// During that time, drift correction restarts no static Pods while the API servers run different
-/// versions.
-const MANUAL_UPGRADE_IDLE_MS: u64 = 10 * MINUTE_MS;
-/// How long all nodes of a cluster must go without a version change before drift correction
-/// restarts the static Pods of a control-plane node.
-const QUIET_MS: u64 = 20_000;
 
 impl State {
     /// Returns the cluster settings that the leader must check for drift through the Kubernetes
@@ -37,7 +26,7 @@ impl State {
     pub fn settings_due(&self, cluster: &Cluster, now_ms: u64) -> Option<ClusterSettings> {
         let times = cluster.drift.settings;
         let is_old = now_ms.saturating_sub(times.checked_ms.max(cluster.created_ms)) >= DAY_MS;
-        if cluster.safety_pause().is_some() {
+        if !NewWork::DriftCorrection.may_start(cluster, None) {
             return None;
         }
         if !(times.is_outdated() || is_old) {
@@ -54,7 +43,7 @@ impl State {
     /// Returns the next batch of Nodes whose labels and taints are due for a drift check, if any.
     /// Call [`State::relabel_due`] first, because changes to a pool take precedence.
     pub fn labels_due(&self, cluster: &Cluster, now_ms: u64) -> Option<Relabel> {
-        if cluster.safety_pause().is_some() {
+        if !NewWork::DriftCorrection.may_start(cluster, None) {
             return None;
         }
         let is_due = |node: &&Node| {
@@ -70,32 +59,10 @@ impl State {
         Some(Relabel { nodes, ..relabel })
     }
 
-    /// Checks whether kubeadm has dropped a CA from a control-plane node's kubeconfigs, and nothing
-    /// blocks the repair.
-    pub fn is_ca_repair_due(&self, node: &Node, now_ms: u64) -> bool {
-        let place = node.placement().filter(|_| node.needs_ca_repair());
-        let Some(cluster) = place.and_then(|place| self.clusters.get(&place.cluster)) else { return false };
-        let version = |node: &Node| node.preflight.as_ref().map(|report| report.api_server_version.clone());
-        let ago_ms = |node: &Node| now_ms.saturating_sub(node.drift.settings.changed_ms);
-        let is_over = self.joined_control_planes(&cluster.id).all(|other| version(other) == version(node))
-            && self
-                .nodes_of(&cluster.id)
-                .all(|other| ago_ms(other) >= QUIET_MS && (other.has_joined() || other.has_stopped()));
-        (is_over || ago_ms(node) >= MANUAL_UPGRADE_IDLE_MS)
-            && node.failed_ca_repair().is_none_or(|job| now_ms >= job.retry_at_ms())
-            && cluster.maintenance.running().is_none()
-            && why_unable(node, JobKind::ReconcileControlPlane).is_none()
-            && self.job_blocker(node, JobKind::ReconcileControlPlane, &[], now_ms).is_none()
-    }
-
-    /// Gives a control plane the job that restores the CAs of its kubeconfigs.
-    pub(crate) fn start_ca_repair(&mut self, id: &NodeId) -> Result<(), Refusal> {
-        let (node, kind) = (self.node(id)?, JobKind::ReconcileControlPlane);
-        require(node.needs_ca_repair())?;
-        let (permit, failures) = (self.permit(id, kind, &[])?, node.failed_ca_repair().map_or(0, |job| job.failures));
-        self.add_job(permit, |job| Job { input: JobInput::Task(JobArgument::None), failures, ..job });
-        self.refresh_if_exclusive(kind, id);
-        Ok(())
+    /// Returns the need for the job that restores a CA which kubeadm has dropped from a control plane's kubeconfigs.
+    pub(crate) fn ca_repair_need<'a>(cluster: &Cluster, node: &'a Node) -> Option<TaskNeed<'a>> {
+        (node.needs_ca_repair() && NewWork::CaRepair.may_start(cluster, Some(node)))
+            .then(|| TaskNeed { previous: node.failed_job(JobKind::ReconcileControlPlane), ..TaskNeed::default() })
     }
 
     /// Schedules drift checks if a joined node's new preflight report shows a change, such as a new
@@ -163,22 +130,11 @@ impl State {
 }
 
 impl Node {
-    fn failed_ca_repair(&self) -> Option<&Job> {
-        self.jobs
-            .iter()
-            .rfind(|job| job.kind == JobKind::ReconcileControlPlane)
-            .filter(|job| job.state == JobState::Failed)
-    }
-
     fn needs_ca_repair(&self) -> bool {
         // A failed repair may have restored the files, with its restarts still pending.
-        let has_work = self.failed_ca_repair().is_some()
+        let has_work = self.failed_job(JobKind::ReconcileControlPlane).is_some()
             || (self.drift.settings.is_outdated() && self.preflight.as_ref().is_some_and(lacks_ca));
-        has_work
-            && self.is_control_plane()
-            && self.has_joined()
-            && !self.is_in_maintenance()
-            && self.maintenance.removal.is_none()
+        has_work && self.is_control_plane() && self.has_joined() && !self.is_in_maintenance()
     }
 }
 

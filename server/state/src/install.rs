@@ -2,7 +2,7 @@
 //! it joins (docs/provisioning/empty-rack.md).
 //!
 //! What a machine still needs is derived from the records. The leader decides when to propose the job,
-//! and [`AdvanceInstall`] accepts no other job than that. The machine's preflight report is evaluated
+//! and [`AdvanceInstall`](crate::command::AdvanceInstall) accepts no other job than that. The machine's preflight report is evaluated
 //! only when it needs nothing more.
 
 pub(crate) mod commands;
@@ -28,7 +28,6 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{
     ClusterId, Digest, NodeId, Reason, State,
-    command::AdvanceInstall,
     disruption::Override,
     enrolment::duplicate_hardware::are_alike,
     message::{Message, ToMessage, msg},
@@ -139,22 +138,21 @@ impl State {
         node.open_install_job().is_some() || self.install_need(node).is_some()
     }
 
-    /// Plans the next action of the node's install. Returns `None` if none is due.
-    pub fn plan_install(&self, node: &Node, now_ms: u64) -> Option<AdvanceInstall> {
+    /// Returns the only action that the node's install allows now, and the failed job that it would repeat.
+    pub fn install_action<'a>(&self, node: &'a Node) -> Option<(InstallAction, Option<&'a Job>)> {
         let need = self.install_need(node);
-        let action = match &need {
+        let (action, previous) = match &need {
             Some(Need::Job(kind, argument)) => {
-                let backs_off = node.failed_install_job(argument).is_some_and(|job| now_ms < job.retry_at_ms());
-                (!backs_off || node.preflight_passed).then(|| InstallAction::Open(*kind, argument.clone()))?
+                (InstallAction::Open(*kind, argument.clone()), node.failed_install_job(argument))
             }
-            Some(Need::Reboot | Need::Blocked(_)) | None => InstallAction::Withdraw,
+            Some(Need::Reboot | Need::Blocked(_)) | None => (InstallAction::Withdraw, None),
         };
-        action.is_allowed(node, need.as_ref()).then(|| AdvanceInstall { node: node.id.clone(), action })
+        action.is_allowed(node, need.as_ref()).then_some((action, previous))
     }
 
     /// Returns what the node's install is waiting for, and whether that is an error. Returns `None` if
     /// nothing is left to install.
-    pub(crate) fn install_status(&self, node: &Node) -> Option<(Message, bool)> {
+    pub fn install_status(&self, node: &Node) -> Option<(Message, bool)> {
         let error = &node.install.error;
         if let Some(job) = node.open_install_job() {
             let own = if job.kind == JobKind::InstallOs {

@@ -42,6 +42,7 @@ mod certificate_renewal;
 pub mod clusters;
 pub mod command;
 pub mod configuration;
+pub mod conflict;
 pub mod csr;
 pub mod disruption;
 pub mod drift;

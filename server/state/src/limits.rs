@@ -54,8 +54,8 @@ pub const PROBED_FOR_ROOM_AFTER_MS: u64 = 20_000;
 /// The maximum number of events per hour about unapproved machines. At this rate, unapproved
 /// clients need more than 2 days to push all other events out of the event history.
 pub const QUEUE_EVENTS_MAX: u32 = 200;
-/// The number of most recent node removals that can be undone. Each keeps the node's full record.
-pub const UNDOABLE_REMOVALS_MAX: usize = 256;
+/// The number of most recently forgotten nodes whose full record is kept.
+pub const FORGOTTEN_NODES_KEPT: usize = 256;
 /// How long a pending machine may go unseen before its queue entry is dropped: 7 days.
 pub const PENDING_TTL_MS: u64 = 7 * 24 * 3600 * 1000;
 /// How long a denied machine's record is kept: 30 days. Until then its key is rejected; afterwards
@@ -111,8 +111,6 @@ pub const OPERATIONS_KEPT: usize = 64;
 pub const OPERATION_TARGETS_KEPT: usize = 8_000;
 /// The number of targets at which Muster opens another operation instead of adding to one.
 pub(crate) const SHARED_TARGETS_MAX: usize = 1_000;
-/// The maximum number of unfinished user-requested jobs per node. The agent runs one at a time.
-pub const OPEN_ORDERS_MAX: usize = 8;
 /// How long a user-requested job waits for a disconnected node before it is cancelled: 1 hour. This
 /// keeps a machine that returns next week from running stale jobs. Jobs that have started, and
 /// cluster locks, have no such timeout.

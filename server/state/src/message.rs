@@ -55,7 +55,8 @@ pub enum Message {
 /// code, and the function that renders them.
 macro_rules! messages {
     ($($code:ident($($argument:ident),*) = $template:literal $(, $value:expr)*;)*) => {
-        $(pub(crate) fn $code($($argument: &dyn $crate::message::ToMessage),*) -> $crate::Message {
+        $(#[doc = concat!("Returns the message `", stringify!($code), "`.")]
+        pub fn $code($($argument: &dyn $crate::message::ToMessage),*) -> $crate::Message {
             $crate::Message::Coded(stringify!($code).into(), Box::new([$($argument.to_message()),*]))
         })*
 
@@ -74,9 +75,9 @@ mod common;
 
 /// The constructors of all messages. They share this namespace, so a message code that is declared
 /// twice fails to compile.
-pub(crate) mod msg {
-    pub(crate) use super::common::*;
-    pub(crate) use crate::{
+pub mod msg {
+    pub use super::common::*;
+    pub use crate::{
         addons::messages::*,
         artifacts::messages::*,
         audit::messages::*,
@@ -164,7 +165,7 @@ impl Message {
     }
 
     /// Creates a comma-separated list.
-    pub(crate) fn list(items: impl IntoIterator<Item = impl ToMessage>) -> Self {
+    pub fn list(items: impl IntoIterator<Item = impl ToMessage>) -> Self {
         let mut items = items.into_iter();
         let list = Self::Coded(LIST.into(), items.by_ref().take(LIST_MAX).map(|item| item.to_message()).collect());
         match items.count() {
@@ -221,7 +222,8 @@ impl From<String> for Message {
 }
 
 /// A value that can be an argument of a message.
-pub(crate) trait ToMessage {
+pub trait ToMessage {
+    /// Converts the value to a message.
     fn to_message(&self) -> Message;
 }
 

@@ -1,16 +1,15 @@
 //! Operations: the records of long-running work and of its outcome (docs/clusters/operations.md).
 //!
-//! Each feature does its work with its own records. An operation stores only what those would
-//! lose: who requested the work, for which nodes, and how it ended. A command that starts work calls
-//! `State::request_operation`. After each command, `settle` asks the feature's `Work` for the outcomes.
+//! An operation stores who requested the work, for which nodes, and how it ended. A kind that runs jobs on its nodes
+//! declares them in [`Kind::steps`], and needs no other record. A command that starts work calls
+//! `State::request_operation`. After each command, `settle` asks the kind's `Work` for the outcomes.
 
 pub mod agent_upgrade;
 pub(crate) mod commands;
-pub(crate) mod job_work;
-mod kubelet_restart;
 pub(crate) mod messages;
 pub mod record;
 mod settle;
+pub mod steps;
 
 use serde::{Deserialize, Serialize};
 use strum::{Display, VariantArray};
@@ -18,13 +17,14 @@ use strum::{Display, VariantArray};
 use crate::{
     ClusterId, NodeId, NodeName, Refusal, Request, State, certificate_renewal, install, maintenance,
     message::{Message, msg},
-    record::{Cluster, Job, JobState, Node, Operation, Outcome, Target},
+    record::{Cluster, Job, JobKind, JobState, Node, Operation, OperationStep, Outcome, Target},
     removal, restore,
     state::Context,
 };
+use steps::Steps;
 
 /// The kinds of operations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, Display, VariantArray)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, Display, VariantArray)]
 #[strum(serialize_all = "kebab-case")]
 pub enum Kind {
     /// A rollout that changes the Kubernetes version.
@@ -61,16 +61,27 @@ pub enum Kind {
     Provision,
     /// The removal of nodes, and the provisioning of their machines.
     Reinstall,
-    /// A rollout that applies passes of a rotation of the cluster's CAs.
+    /// The rotation of the cluster's CAs, from its first pass to its last.
     CaRotation,
     /// The replacement of agents with a signed release.
     AgentUpgrade,
 }
 
 impl Kind {
+    /// Returns the steps that each target takes. Empty if the feature keeps its own records.
+    pub fn steps(self) -> &'static [OperationStep] {
+        self.work().steps()
+    }
+
+    /// Returns the job that this kind of operation runs on each target, if that is its only step.
+    pub fn job(self) -> Option<JobKind> {
+        if let [OperationStep::Job(kind)] = self.steps() { Some(*kind) } else { None }
+    }
+
     fn work(self) -> &'static dyn Work {
         match self {
-            Self::Upgrade | Self::ConfigurationChange | Self::CaRotation => &maintenance::operation::Rollout,
+            Self::Upgrade | Self::ConfigurationChange => &maintenance::operation::Rollout,
+            Self::CaRotation => &maintenance::operation::Rotation,
             Self::Drain => &maintenance::operation::Drain,
             Self::Reboot => &maintenance::operation::Reboot,
             Self::Uncordon => &maintenance::operation::Uncordon,
@@ -79,9 +90,11 @@ impl Kind {
             Self::CertificateRenewal => &certificate_renewal::operation::Renewal,
             Self::Restore => &restore::operation::Restore,
             Self::Install => &install::operation::Install,
-            Self::KubeletRestart => &kubelet_restart::WORK,
-            Self::AgentUpgrade => &agent_upgrade::WORK,
-            Self::Patch => &maintenance::patch::PatchWork,
+            Self::KubeletRestart => &Steps(Self::KubeletRestart, &[OperationStep::Job(JobKind::RestartKubelet)]),
+            Self::AgentUpgrade => &Steps(Self::AgentUpgrade, &[OperationStep::Job(JobKind::UpgradeAgent)]),
+            Self::Patch => {
+                &Steps(Self::Patch, &[OperationStep::Job(JobKind::PreparePatch), OperationStep::Cycle(JobKind::Patch)])
+            }
             Self::Power | Self::Fence | Self::Unfence | Self::Provision | Self::Reinstall => {
                 &crate::power::operation::MachineSteps
             }
@@ -92,9 +105,9 @@ impl Kind {
 /// A feature's part in one kind of operation. Work on a whole cluster implements `outcome`, and work
 /// on nodes implements `target_outcome`.
 pub(crate) trait Work {
-    /// Returns the pass that the maintenance planner runs on the pending targets, if that is all the work.
-    fn pass(&self) -> Option<maintenance::passes::Pass> {
-        None
+    /// Returns the steps that each target takes.
+    fn steps(&self) -> &'static [OperationStep] {
+        &[]
     }
 
     /// Returns the outcome of an operation without targets, or `None` while it continues.
@@ -196,7 +209,8 @@ impl State {
         }
     }
 
-    /// Returns what a pending node of `operation` is doing, and whether that is a failure.
+    /// Returns what a pending node of `operation` is doing, and whether that is a failure. The planner knows more
+    /// about operations with steps.
     pub fn target_status(&self, operation: &Operation, node: &Node) -> Option<(Message, bool)> {
         operation.kind.work().status(self, operation, node)
     }

@@ -1,7 +1,7 @@
 //! Power control, fencing and provisioning through BMCs (docs/provisioning/power.md).
 //!
 //! An operation gives each machine a list of [`Step`]s. The leader's planner completes the steps that only
-//! wait for the records. Its BMC and Kubernetes controllers do the others, and report them. Machines are
+//! wait for the records, once [`State::step_evidence`] allows it. Its BMC and Kubernetes controllers do the others, and report them. Machines are
 //! identified by their node name, because an inventory row has no node record before it boots.
 
 mod binding;
@@ -16,13 +16,10 @@ pub mod record;
 mod reinstall;
 pub(crate) mod request;
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterId, NodeId, NodeName, State,
-    command::AdvancePower,
     disruption::{Disruption, Override},
     message::{Message, ToMessage, msg},
     operation::Kind,
@@ -38,9 +35,7 @@ pub const ACTION_TTL_MS: u64 = 30_000;
 const DISCONNECT_MS: u64 = 30_000;
 /// How long a machine that is said to be off may appear to run, in milliseconds. Kubernetes notices a silent
 /// kubelet after 50 s by default.
-const SILENCE_TIMEOUT_MS: u64 = 180_000;
-/// How long after its power-on a machine must have enrolled or be Ready again, in milliseconds.
-pub const BOOT_TIMEOUT_MS: u64 = 30 * 60_000;
+pub const SILENCE_TIMEOUT_MS: u64 = 180_000;
 
 /// A change that the planner derives from the records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,11 +74,13 @@ pub struct Position {
     pub steps_left: usize,
 }
 
-/// What the current step of a machine needs.
-enum Progress {
-    Due(PowerMove),
-    /// A request to the BMC.
+/// What the records show about the current step of a machine. It contains no order and no timeout.
+pub enum Evidence {
+    /// This move is safe.
+    Allows(PowerMove),
+    /// The step needs a request to the BMC.
     Bmc,
+    /// The step waits for this.
     Waiting(Message),
 }
 
@@ -155,35 +152,8 @@ impl State {
         })
     }
 
-    /// Returns the moves that are due for the cluster's machines.
-    pub fn plan_power(&self, cluster: &Cluster, now_ms: u64) -> Vec<AdvancePower> {
-        let command = |name: &NodeName, at, action| AdvancePower::planned(&cluster.id, name, at, action);
-        let of_records = cluster
-            .machines
-            .keys()
-            .filter_map(|name| self.record_move(cluster, name, now_ms).map(|action| command(name, None, action)));
-        let mut planned: Vec<AdvancePower> = of_records.collect();
-        for operation in self.open_operations(&cluster.id).filter(|it| !it.machines.is_empty()) {
-            let all = operation.machines.iter().map(|(name, work)| Task { cluster, operation, name, work });
-            // The moves of a plan are proposed concurrently. One start per plan keeps the rows in order.
-            let (queued, started): (Vec<Task<'_>>, Vec<Task<'_>>) = all.partition(provision::is_queued);
-            let mut pools = BTreeSet::new();
-            // The reinstalls of each pool have their own queue.
-            let is_next = |task: &Task<'_>| {
-                let provision = task.work.provision.as_ref().filter(|it| it.former.is_some());
-                pools.insert(provision.map(|it| it.pool.clone()))
-            };
-            for task in started.into_iter().chain(queued.into_iter().filter(is_next)) {
-                if let Progress::Due(action) = self.progress(task, now_ms) {
-                    planned.push(command(task.name, Some(task.position()), action));
-                }
-            }
-        }
-        planned
-    }
-
     /// Returns the move that a machine's record needs, apart from any operation.
-    fn record_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
+    pub fn record_move(&self, cluster: &Cluster, name: &NodeName, now_ms: u64) -> Option<PowerMove> {
         let is_over = cluster.machines.get(name)?.in_flight.is_some_and(|it| now_ms >= it.expires_ms + DISCONNECT_MS);
         self.fence_move(cluster, name, now_ms)
             .or_else(|| self.claim_move(cluster, name, now_ms))
@@ -193,26 +163,16 @@ impl State {
 
     /// Checks whether the task's current step needs the machine's BMC now.
     pub fn needs_bmc(&self, task: Task<'_>, now_ms: u64) -> bool {
-        task.step().is_some_and(Step::uses_bmc) && matches!(self.progress(task, now_ms), Progress::Bmc)
+        task.step().is_some_and(Step::uses_bmc) && matches!(self.step_evidence(task, now_ms), Evidence::Bmc)
     }
 
-    /// Describes what the task is doing.
-    pub fn power_status(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
-        let doing = match (self.progress(task, now_ms), task.step()?) {
-            (Progress::Due(_), _) => return None,
-            (Progress::Waiting(why), _) => why,
-            (Progress::Bmc, Step::Switch(state)) => msg::switching_power(&state),
-            (Progress::Bmc, _) => msg::selecting_network_boot(),
-        };
-        Some(if task.work.error.is_empty() { doing } else { msg::detail(&doing, &task.work.error) })
-    }
-
-    fn progress(&self, task: Task<'_>, now_ms: u64) -> Progress {
-        let complete = Progress::Due(PowerMove::Complete);
+    /// Returns what the records show about the task's current step.
+    pub fn step_evidence(&self, task: Task<'_>, now_ms: u64) -> Evidence {
+        let complete = Evidence::Allows(PowerMove::Complete);
         let Some(step) = task.step() else { return complete };
         let Task { cluster, name, work, .. } = task;
         if let Some(why) = step.uses_bmc().then(|| self.wrong_hardware(task)).flatten() {
-            return Progress::Due(PowerMove::Fail(why));
+            return Evidence::Allows(PowerMove::Fail(why));
         }
         let obsolete = if task.is_pending_cut() && !work.is_sent {
             self.why_cut_is_obsolete(task, now_ms)
@@ -222,54 +182,48 @@ impl State {
             None
         };
         if let Some(why) = obsolete {
-            return Progress::Due(PowerMove::Fail(why));
+            return Evidence::Allows(PowerMove::Fail(why));
         }
         match step {
             // A request that was sent is read back, whatever the policy says by then.
-            Step::Switch(_) if work.is_sent => Progress::Bmc,
+            Step::Switch(_) if work.is_sent => Evidence::Bmc,
             Step::Switch(_) | Step::NetworkBoot => {
-                self.bmc_blocker(task, now_ms).map_or(Progress::Bmc, Progress::Waiting)
+                self.bmc_blocker(task, now_ms).map_or(Evidence::Bmc, Evidence::Waiting)
             }
             // A restore has dropped the fenced node's record, and may have given its name to another machine.
             Step::AwaitSilence if cluster.fence(name).is_some_and(|it| !self.nodes.contains_key(&it.node)) => complete,
             Step::AwaitSilence => match self.sign_of_life(cluster, name) {
-                Some(sign) if now_ms >= work.since_ms + SILENCE_TIMEOUT_MS => {
-                    Progress::Due(PowerMove::Fail(msg::machine_is_not_off(&sign)))
-                }
-                Some(sign) => Progress::Waiting(msg::machine_is_not_off(&sign)),
+                Some(sign) => Evidence::Waiting(msg::machine_is_not_off(&sign)),
                 None if work.was_read_off => complete,
-                None => self.policy_blocker(task, now_ms).map_or(complete, Progress::Waiting),
+                None => self.policy_blocker(task, now_ms).map_or(complete, Evidence::Waiting),
             },
             Step::Taint if cluster.fence(name).is_none_or(|it| it.ended.is_some()) => {
-                Progress::Due(PowerMove::Fail(msg::fence_has_ended()))
+                Evidence::Allows(PowerMove::Fail(msg::fence_has_ended()))
             }
             // A restore may be needed to bring the API back, and it needs the fence first.
             Step::Taint if !cluster.is_connected() || !self.is_fenced(cluster, name) => complete,
-            Step::Taint | Step::Untaint => Progress::Waiting(msg::changing_taint()),
-            Step::AwaitDetach => Progress::Waiting(msg::detaching_volumes()),
-            Step::AwaitSlot => provision::slot_progress(task),
-            Step::AwaitTurn => self.turn_progress(task),
-            Step::AwaitRemoval => self.removal_progress(task),
-            Step::AwaitMachine => self.enrolment_progress(task, now_ms),
-            Step::AwaitReady => self.join_progress(task),
-            Step::AwaitReturn => self.return_progress(task, now_ms),
+            Step::Taint | Step::Untaint => Evidence::Waiting(msg::changing_taint()),
+            Step::AwaitDetach => Evidence::Waiting(msg::detaching_volumes()),
+            Step::AwaitSlot => complete,
+            Step::AwaitTurn => self.turn_evidence(task),
+            Step::AwaitRemoval => self.removal_evidence(task),
+            Step::AwaitMachine => self.enrolment_evidence(task, now_ms),
+            Step::AwaitReady => self.join_evidence(task),
+            Step::AwaitReturn => self.return_evidence(task),
         }
     }
 
-    fn return_progress(&self, Task { cluster, name, work, .. }: Task<'_>, now_ms: u64) -> Progress {
+    fn return_evidence(&self, Task { cluster, name, .. }: Task<'_>) -> Evidence {
         let Some(node) = self.node_named(&cluster.id, name) else {
-            return Progress::Due(PowerMove::Fail(msg::target_gone()));
+            return Evidence::Allows(PowerMove::Fail(msg::target_gone()));
         };
         match cluster.place(name) {
             // A restore frees the places of control planes that have not returned.
-            None if node.counts_as_ready() => Progress::Due(PowerMove::Complete),
-            None => Progress::Due(PowerMove::Fail(msg::target_withdrawn())),
-            Some(place) if !place.has_returned && now_ms >= work.since_ms + BOOT_TIMEOUT_MS => {
-                Progress::Due(PowerMove::Fail(msg::node_did_not_return(name)))
-            }
+            None if node.counts_as_ready() => Evidence::Allows(PowerMove::Complete),
+            None => Evidence::Allows(PowerMove::Fail(msg::target_withdrawn())),
             Some(_) => {
                 let gate = node.maintenance.cycle.as_ref().map(|cycle| &cycle.waits_for).filter(|it| !it.is_empty());
-                Progress::Waiting(gate.cloned().unwrap_or_else(msg::awaiting_return))
+                Evidence::Waiting(gate.cloned().unwrap_or_else(msg::awaiting_return))
             }
         }
     }

@@ -35,7 +35,7 @@ pub use crate::nodes::record::{
 };
 pub use crate::nodes::release::Recipient;
 pub use crate::oidc::record::{AccessRule, Issuer, IssuerSpec, OIDC_USER_PREFIX, OidcIdentity, SignInRecord};
-pub use crate::operation::record::{Operation, Outcome, Target};
+pub use crate::operation::record::{Group, Operation, OperationStep, Outcome, StepProgress, Target};
 pub use crate::removal::record::{Removal, RemovalStage, Replacement};
 pub use crate::restore::record::{Restore, RestoreKeys, RestoreStage};
 pub use crate::servers::record::Comparison;

@@ -20,7 +20,6 @@ use crate::{
     disruption::{Disruption, Override},
     etcd::{check_removal, commands::schedule_removal},
     maintenance::{
-        Leaving,
         commands::advance_maintenance::require,
         record::{MaintenanceRequest, Purpose, Step},
     },
@@ -30,10 +29,6 @@ use crate::{
     record::{Cluster, Job, JobKind, Node, Removal, RemovalStage, Replacement},
     state::Context,
 };
-
-/// The minimum time between two requests to remove the same etcd member, in milliseconds. Each
-/// request that etcd rejects causes an event.
-const MEMBER_RETRY_MS: u64 = 30_000;
 
 /// A step of a node's removal that needs no job.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +41,19 @@ pub enum RemovalStep {
     DeleteNode,
     /// The node's record is dropped.
     Finish,
+}
+
+/// What a machine's removal allows now.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Leaving {
+    /// The machine may be drained, and then be given the first job of its removal.
+    Allowed,
+    /// The removal cannot continue now.
+    Waiting,
+    /// The control plane has lost its etcd member, or the reset has failed before, so the reset is due.
+    ResetDue,
+    /// This step is due. No budget or health gate applies to it, because the machine is already down.
+    Due(RemovalStep),
 }
 
 impl Node {
@@ -93,25 +101,10 @@ impl Node {
 }
 
 impl State {
-    /// Returns how the maintenance planner must treat `node`, or `None` if it is not being removed.
-    pub(crate) fn leaving(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Leaving> {
-        Some(self.plan_removal(cluster, node, node.maintenance.removal.as_ref()?, now_ms).unwrap_or(Leaving::Waiting))
-    }
-
-    /// Returns what the removal of `node` waits for, apart from its drain and the maintenance gates.
-    pub fn removal_wait(&self, node: &Node) -> Option<Message> {
+    /// Returns the only move that the removal of `node` allows, or what it waits for. `None` if it is not being removed.
+    pub fn removal_move(&self, node: &Node, now_ms: u64) -> Option<Result<Leaving, Message>> {
         let cluster = self.clusters.get(&node.placement()?.cluster)?;
-        self.plan_removal(cluster, node, node.maintenance.removal.as_ref()?, self.now_ms).err()
-    }
-
-    /// Returns the move that the leader proposes for a removal, or what it waits for.
-    fn plan_removal(&self, cluster: &Cluster, node: &Node, removal: &Removal, now_ms: u64) -> Result<Leaving, Message> {
-        let safe = self.safe_removal_move(cluster, node, removal, now_ms)?;
-        let is_early = removal.member_requested_ms != 0 && now_ms < removal.member_requested_ms + MEMBER_RETRY_MS;
-        if let (Leaving::Due(RemovalStep::RemoveMember(id)), true) = (&safe, is_early) {
-            return Err(msg::member_removal_retried(id));
-        }
-        Ok(safe)
+        Some(self.safe_removal_move(cluster, node, node.maintenance.removal.as_ref()?, now_ms))
     }
 
     /// Checks whether the removal of `node` allows a job of this kind. `is_drained` tells whether its
@@ -371,7 +364,7 @@ impl State {
 
 impl Cluster {
     /// Returns the input of the job `LeaveControlPlane` or `Decommission`.
-    pub(crate) fn removal_argument(&self, kind: JobKind) -> JobArgument {
+    pub fn removal_argument(&self, kind: JobKind) -> JobArgument {
         if self.spec.has_external_etcd() {
             JobArgument::Removal(RemovalMode::ExternalEtcd)
         } else if kind == JobKind::LeaveControlPlane && !checks::has_etcd_key(self) {

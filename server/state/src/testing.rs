@@ -219,7 +219,6 @@ pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> Appr
         name: Some(NodeName::parse(name).unwrap()),
         replace: false,
         alongside: false,
-        undo: false,
         force: false,
         workers_only: false,
         ignores_other_clusters: false,
@@ -231,6 +230,8 @@ pub fn mk_approval(state: &State, node: &NodeId, pool: &str, name: &str) -> Appr
 pub enum Safeguard {
     /// A rule of the policy's table.
     Rule(crate::disruption::Rule),
+    /// A cell of the conflict table.
+    Conflict(crate::conflict::NewWork, crate::conflict::OpenWork),
     /// An absent name keeps its place in the budget.
     Place,
     /// A reinstall waits for its canary, and for the other reinstalls.
@@ -256,7 +257,7 @@ pub fn without<T>(safeguard: Safeguard, test: impl FnOnce() -> T) -> T {
 }
 
 impl Safeguard {
-    pub(crate) fn is_removed(self) -> bool {
+    pub fn is_removed(self) -> bool {
         REMOVED.get() == Some(self)
     }
 }

@@ -58,7 +58,7 @@ impl Cluster {
     }
 
     /// Checks whether `node` has just moved, and its Node still lacks the new pool's labels or taints.
-    pub(crate) fn awaits_labels(&self, node: &Node) -> bool {
+    pub fn awaits_labels(&self, node: &Node) -> bool {
         node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.former_pool.is_some())
             && node.may_be_labelled()
             && self.labelling_of(node).is_some_and(|wanted| wanted != node.labelling)

@@ -105,20 +105,19 @@ fn certificate_renewal_is_postponed_while_another_control_plane_is_down() {
 fn failed_certificate_renewal_is_retried_with_increasing_delays() {
     let (mut world, [one, ..]) = (formed(), planes());
     let failure = || failed("no restart");
-    for (days_left, outcome, pause_ms) in
-        [(365, failure(), 10_000), (80, failure(), 20_000), (80, done(None), u64::MAX)]
+    for (days_left, outcome, pause_ms) in [(365, failure(), 5_000), (80, failure(), 10_000), (80, done(None), u64::MAX)]
     {
         let number = world.done(renew(&one));
         report_certificates(&mut world, &one, days_left, &[]);
         end(&mut world, number, outcome);
         assert!(world.state.needs_renewal(world.node(&one), world.now_ms));
         assert_eq!(
-            world.state.renewal_failure(world.node(&one)).unwrap().1,
+            muster_planner::renewal::failure(&world.state, world.node(&one)).unwrap().1,
             world.state.now_ms.saturating_add(pause_ms)
         );
     }
     world.done(ask(false));
-    assert_eq!(world.state.renewal_failure(world.node(&one)), None);
+    assert_eq!(muster_planner::renewal::failure(&world.state, world.node(&one)), None);
 }
 
 #[test]

@@ -152,7 +152,7 @@ fn failed_attempt_to_correct_drift_on_a_machine_is_retried_after_a_delay() {
     assert_eq!(repair(&mut world, PLANES[0]), None);
     // The files were restored before the job failed.
     runs(&mut world, PLANES[0], "v1.37.0");
-    world.now_ms = world.job(first).retry_at_ms();
+    world.now_ms = muster_planner::backoff::retry_at_ms(world.job(first));
     let second = repair(&mut world, PLANES[0]).unwrap();
     assert_eq!(world.job(second).failures, 1);
     end(&mut world, second, "a CA");

@@ -103,19 +103,18 @@ fn pending_machine_with_spoofed_hardware_ids_does_not_block_or_evict_the_real_on
 }
 
 #[test]
-fn removal_of_a_node_can_be_undone_only_for_the_machine_that_has_its_key() {
-    let mut world = World::busy();
+fn control_plane_that_was_forgotten_is_restored_only_for_the_machine_that_has_its_key() {
+    let mut world = World::with_approval();
+    let former = world.control_plane(1, "cp1");
     world.settle();
-    world.done(RemoveNode { node: "04node".into(), reason: String::new(), force: false });
-    let token = world.token("t", "workers", None, 1);
-    assert!(world.done(Enrol { facts: Facts { macs: facts(4).macs, ..facts(20) }, ..enrol(20, Some(token)) }).admitted);
-    let remembers = Facts { was_node: "04node".into(), ..facts(4) };
+    world.done(RemoveNode { node: former.clone(), reason: String::new(), force: true });
+    let remembers = Facts { was_node: former.to_string(), ..facts(1) };
     let stranger = enrol_with_facts(&mut world, 21, remembers.clone());
-    assert!(world.apply(ApproveNode { undo: true, ..world.approval(&stranger) }).is_err());
+    assert!(world.state.restorable_node(world.node(&stranger)).is_none());
     world.done(ApproveNode { pool: Some("workers".into()), ..world.approval(&stranger) });
-    let itself = world.done(Enrol { candidate: "again".into(), facts: remembers, ..enrol(4, None) }).node;
-    world.done(ApproveNode { undo: true, ..world.approval(&itself) });
-    assert!(world.node(&"04node".into()).has_joined());
+    let itself = world.done(Enrol { candidate: "again".into(), facts: remembers, ..enrol(1, None) }).node;
+    world.done(world.approval(&itself));
+    assert!(world.node(&former).has_joined());
 }
 
 /// The node's agent has stopped, but its kubelet is still running.

@@ -84,7 +84,10 @@ fn cordon_check(world: &World) -> Option<RecordDrain> {
 
 /// Returns the action that the leader proposes now, if any.
 fn planned(world: &World) -> Option<AdvanceRestore> {
-    let RestoreProgress::Due(action) = world.state.restore_progress(cluster(world), world.now_ms)? else { return None };
+    let RestoreProgress::Due(action) = muster_planner::restore::progress(&world.state, cluster(world), world.now_ms)?
+    else {
+        return None;
+    };
     AdvanceRestore::new(cluster(world), action)
 }
 
@@ -262,7 +265,7 @@ fn refused_snapshot_stops_nothing_and_supersedes_no_machine() {
     let open: Vec<JobKind> = world.state.nodes.values().flat_map(|node| node.open_jobs()).map(|job| job.kind).collect();
     assert_eq!(open, [JobKind::DiscardRestore]);
     let removed = &world.state.removed_nodes[&id(3)];
-    assert!(!removed.superseded && removed.record.is_some(), "the removal can be undone");
+    assert!(!removed.superseded && removed.record.is_some(), "the node is only forgotten");
     assert_eq!(cluster(&world).safety_pause(), None);
 }
 
@@ -312,7 +315,7 @@ fn restore_on_an_empty_machine_supersedes_the_lost_control_planes_and_deletes_th
     // An agent that restarts must not end the restore without a new snapshot.
     world.done(link_up());
     disconnect(&mut world, &id(6));
-    let progress = world.state.restore_progress(cluster(&world), world.now_ms);
+    let progress = muster_planner::restore::progress(&world.state, cluster(&world), world.now_ms);
     assert!(matches!(&progress, Some(RestoreProgress::Waiting(why)) if why.to_string().contains("not connected")));
 }
 
@@ -489,7 +492,7 @@ fn restore_reports_a_disconnected_worker_that_has_yet_to_register_again() {
     assert!(
         problem.contains("has not registered its Node") && problem.contains("not connected"),
         "{:?}",
-        world.state.restore_progress(cluster(&world), world.now_ms)
+        muster_planner::restore::progress(&world.state, cluster(&world), world.now_ms)
     );
 }
 
@@ -518,7 +521,7 @@ fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_
         let hello = world::hello(&target, facts(runs_from_memory));
         world.done(RecordHello { stream: Some(STREAM), simulated: false, ..hello });
         advance(&mut world);
-        world.done(world.state.plan_install(world.node(&target), world.now_ms).unwrap());
+        world.done(muster_planner::install::plan(&world.state, world.node(&target), world.now_ms).unwrap());
         let jobs: Vec<_> = world.node(&target).open_jobs().collect();
         let [job] = jobs[..] else { panic!("{jobs:?}") };
         let has_version = job.argument().update_target().is_some_and(|target| target.version == "v1.35.4");

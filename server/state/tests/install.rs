@@ -73,11 +73,15 @@ impl World {
 
     /// Runs the planner for `node`, and returns its open install job.
     fn install_job(&mut self, node: &NodeId) -> Option<Job> {
-        if let Some(command) = self.state.plan_install(self.node(node), self.now_ms) {
+        if let Some(command) = muster_planner::install::plan(&self.state, self.node(node), self.now_ms) {
             self.done(command.clone());
             assert!(self.apply(command).is_err(), "a repeated proposal is refused");
         }
-        assert_eq!(self.state.plan_install(self.node(node), self.now_ms), None, "the planner would not stop");
+        assert_eq!(
+            muster_planner::install::plan(&self.state, self.node(node), self.now_ms),
+            None,
+            "the planner would not stop"
+        );
         self.node(node).open_jobs().find(|job| job.kind.is_install()).cloned()
     }
 

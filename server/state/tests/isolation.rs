@@ -1,13 +1,13 @@
 //! Tests that nothing from the users and machines of cluster `c2` changes a record of cluster `c1`.
 
 use muster_state::{
-    Command, CommandEnvelope, JobId, NodeId, Reason, Refusal, Reply, Request, State,
+    Command, CommandEnvelope, NodeId, Reason, Refusal, Reply, Request, State,
     command::{
-        AcceptEtcdData, AdoptNode, ApproveNode, CancelJob, CancelOperation, ControlMaintenance, DeleteCluster,
-        DenyNode, Enrol, LockNode, MaintainNodes, MaintenanceAction, NodeAction, PowerAction, RecordHello, Release,
-        RemoveNode, RemovePendingNodes, RenewCertificates, RenewEnrolmentToken, RequestPower, RestoreCluster,
-        RestoreMachine, RetryNode, RetryOperation, RevokeToken, SetBmc, SetCredentials, StartRemoval, SubmitJob,
-        UnlockNode, UpdateCluster, WipeDisk,
+        AcceptEtcdData, AdoptNode, ApproveNode, CancelOperation, ControlMaintenance, DeleteCluster, DenyNode, Enrol,
+        LockNode, MaintainNodes, MaintenanceAction, NodeAction, PowerAction, RecordHello, Release, RemoveNode,
+        RemovePendingNodes, RenewCertificates, RenewEnrolmentToken, RequestPower, RestoreCluster, RestoreMachine,
+        RetryNode, RetryOperation, RevokeToken, SetBmc, SetCredentials, StartRemoval, SubmitJob, UnlockNode,
+        UpdateCluster, WipeDisk,
     },
     csr::CsrDecision,
     facts::Facts,
@@ -40,7 +40,7 @@ fn removed_name() -> String {
 }
 
 fn inspect(node: NodeId) -> SubmitJob {
-    SubmitJob { node, kind: JobKind::Inspect, argument: String::new(), after: None, by_administrator: true }
+    SubmitJob { node, kind: JobKind::Inspect, by_administrator: true }
 }
 
 /// Returns a fleet with the clusters `c1` and `c2`. The tokens `queue` and `pool` belong to `c2`.
@@ -145,7 +145,6 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         WipeDisk { node: node(), disks: [].into(), facts_revision: 1 }.into(),
         inspect(node()).into(),
         RequestPower::new(cluster(), [].into(), PowerAction::Off).into(),
-        CancelJob { job: JobId::numbered(world.state.last_job), by_administrator: true }.into(),
         CancelOperation { operation: 1 }.into(),
         RetryOperation { operation: 1, by_administrator: true }.into(),
         MaintainNodes {
@@ -216,7 +215,7 @@ fn removed_kubelet_cannot_renew_after_another_cluster_has_approved_its_machine()
 #[test]
 fn hardware_identifiers_do_not_clear_a_removal_in_another_cluster() {
     let mut world = mk_fleet();
-    // As when the removal can no longer be undone.
+    // As when its full record has been evicted.
     world.state.removed_nodes.get_mut(&id(REMOVED)).unwrap().record = None;
     world.done(world::token("named", "c2", "workers", Some("d1"), 1));
     assert!(world.done(enrolment(20, REMOVED, "named")).admitted);
@@ -266,7 +265,7 @@ fn removals_do_not_evict_the_records_of_another_cluster() {
     let mut filler = state.removed_nodes[&id(REMOVED)].clone();
     (filler.cluster, filler.name, filler.removed_ms) = (Some("c2".into()), None, now_ms);
     for number in 1..limits::REMOVED_NODES_KEPT {
-        filler.record.take_if(|_| number >= limits::UNDOABLE_REMOVALS_MAX);
+        filler.record.take_if(|_| number >= limits::FORGOTTEN_NODES_KEPT);
         state.removed_nodes.insert(format!("filler-{number}").as_str().into(), filler.clone());
     }
     state.apply_command(now_ms, enrolment(20, 20, "pool")).unwrap();

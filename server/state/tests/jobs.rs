@@ -1,11 +1,10 @@
-//! Tests of ordering, running and cancelling jobs on joined nodes.
+//! Tests of submitting and running jobs on joined nodes.
 
 use muster_state::{
     ClusterId, Command, JobId, NodeId, State,
     command::{
-        AdvanceCertsSecret, AdvanceTokens, BeginSnapshot, CancelJob, CertificatesStep, JobOutcome, LockNode,
-        RecordDisconnection, RecordHealth, RecordHello, RecordLabels, ReleaseLock, Report, SubmitJob, Sweep, TokenStep,
-        UpdateCluster,
+        AdvanceCertsSecret, AdvanceTokens, BeginSnapshot, CertificatesStep, JobOutcome, LockNode, RecordDisconnection,
+        RecordHealth, RecordHello, RecordLabels, ReleaseLock, Report, SubmitJob, Sweep, TokenStep, UpdateCluster,
     },
     limits,
     record::{Attachment, JobKind, JobState, Labelling, LockKind, Relabel, StreamEnd},
@@ -22,13 +21,7 @@ use crate::{
 const STREAM: Attachment = Attachment { server: 1, start: 1, stream: 1 };
 
 pub(crate) fn inspect(node: &NodeId) -> SubmitJob {
-    SubmitJob {
-        node: node.clone(),
-        kind: JobKind::Inspect,
-        argument: String::new(),
-        after: None,
-        by_administrator: true,
-    }
+    SubmitJob { node: node.clone(), kind: JobKind::Inspect, by_administrator: true }
 }
 
 pub(crate) fn mk_relabel() -> Relabel {
@@ -36,8 +29,7 @@ pub(crate) fn mk_relabel() -> Relabel {
     Relabel { nodes: vec![world::name("cp1")], from: Labelling::default(), to }
 }
 
-/// Returns a command for a random history: a result recorded by the leader, a new job, or a report
-/// on or cancellation of a job.
+/// Returns a command for a random history: a result recorded by the leader, a new job, or a report on a job.
 pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: bool, [a, b, c]: [u8; 3]) -> Command {
     let job = pick(state.nodes.values().flat_map(|node| &node.jobs), b);
     let (of, job) = job.map_or((id.clone(), JobId::numbered(0)), |job| (job.node.clone(), job.id.clone()));
@@ -56,7 +48,7 @@ pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: b
             4 | 5 => inspect(&id).into(),
             6 => BeginSnapshot { cluster, node: id, ..snapshots::begin(state.last_job) }.into(),
             7 => RecordHealth { cluster, ..conditions::random(a, b) }.into(),
-            _ => SubmitJob { after: Some(job), ..inspect(&of) }.into(),
+            _ => inspect(&of).into(),
         };
     }
     let outcome = match c % 6 {
@@ -64,8 +56,7 @@ pub(crate) fn random(state: &State, (cluster, id): (ClusterId, NodeId), opens: b
         1 => done(None),
         2 => done(Some(vec![driver::member("x", true)])),
         3 => done(Some(Vec::new())),
-        4 => running(),
-        _ => return CancelJob { job, by_administrator: a % 2 == 0 }.into(),
+        _ => running(),
     };
     Report::new(of, job, outcome).into()
 }
@@ -88,14 +79,6 @@ fn formed() -> (World, NodeId) {
 
 fn report(world: &mut World, number: u64, outcome: JobOutcome) {
     world.done(Report::new(world.job(number).node.clone(), JobId::numbered(number), outcome));
-}
-
-fn cancel(number: u64) -> CancelJob {
-    CancelJob { job: JobId::numbered(number), by_administrator: true }
-}
-
-fn after(number: u64, node: &NodeId) -> SubmitJob {
-    SubmitJob { after: Some(JobId::numbered(number)), ..inspect(node) }
 }
 
 #[test]
@@ -125,33 +108,12 @@ fn invalid_or_unauthorised_job_requests_are_rejected() {
         ("WrongPhase", inspect(&"06node".into())),
         ("Invalid", SubmitJob { kind: JobKind::Reset, ..inspect(&worker) }),
         ("Invalid", SubmitJob { kind: JobKind::TakeSnapshot, ..inspect(&"01node".into()) }),
-        ("Invalid", SubmitJob { argument: "x".into(), ..inspect(&worker) }),
-        ("Invalid", SubmitJob { after: Some("join".into()), ..inspect(&worker) }),
         ("NeedsAdministrator", by_approver("01node")),
     ] {
         assert_eq!(world.apply(order.clone()).unwrap_err().reason_code(), word, "{order:?}");
     }
     world.done(by_approver("04node"));
-    let number = world.done(inspect(&"01node".into()));
-    let refusal = world.apply(CancelJob { by_administrator: false, ..cancel(number) }).unwrap_err();
-    assert_eq!(refusal.reason_code(), "NeedsAdministrator");
-    world.done(snapshots::begin(1));
-    assert_eq!(world.apply(cancel(world.state.last_job)).unwrap_err().reason_code(), "Invalid");
-}
-
-#[test]
-fn chained_jobs_run_in_order_and_a_failure_cancels_the_rest() {
-    let (mut world, worker) = formed();
-    let first = world.done(inspect(&worker));
     assert_eq!(world.apply(inspect(&worker)).unwrap_err().reason_code(), "Exists");
-    let second = world.done(after(first, &worker));
-    let third = world.done(after(second, &worker));
-    let fourth = world.done(after(third, &worker));
-    let early = Report::new(worker.clone(), JobId::numbered(second), running());
-    assert_eq!(world.apply(early).unwrap_err().reason_code(), "WrongPhase");
-    report(&mut world, first, done(None));
-    report(&mut world, second, failed("no"));
-    assert_eq!([third, fourth].map(|number| world.job(number).state), [JobState::Cancelled; 2]);
 }
 
 #[test]
@@ -162,38 +124,21 @@ fn number_of_jobs_stored_for_each_node_is_limited() {
         report(&mut world, number, done(None));
     }
     assert_eq!(world.node(&worker).jobs.len(), limits::ENDED_JOBS_KEPT);
-    for _ in 0..limits::OPEN_ORDERS_MAX {
-        world.done(after(world.state.last_job, &worker));
-    }
-    assert_eq!(world.apply(after(world.state.last_job, &worker)).unwrap_err().reason_code(), "QueueFull");
-}
-
-#[test]
-fn running_job_is_cancellable_only_while_node_is_disconnected() {
-    let (mut world, worker) = formed();
-    let number = world.done(inspect(&worker));
-    report(&mut world, number, running());
-    assert_eq!(world.apply(cancel(number)).unwrap_err().reason_code(), "WrongPhase");
-    world.done(RecordDisconnection { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
-    world.done(cancel(number));
-    report(&mut world, number, running());
-    assert_eq!(world.job(number).state, JobState::Cancelled);
-    report(&mut world, number, done(None));
-    assert_eq!(
-        (world.job(number).state, world.job(number).evidence.message.to_string().as_str()),
-        (JobState::Done, "")
-    );
 }
 
 #[test]
 fn queued_job_of_a_disconnected_node_times_out_but_a_running_job_does_not() {
     let (mut world, worker) = formed();
     let begun = world.done(inspect(&worker));
-    let waiting = world.done(after(begun, &worker));
+    let other = NodeId::from("05node");
+    attach(&mut world, &other);
+    let waiting = world.done(inspect(&other));
     report(&mut world, begun, running());
     let mut sweep_after = |ms, detaches| {
         if detaches {
-            world.done(RecordDisconnection { node: worker.clone(), stream: STREAM, how: StreamEnd::Unseen });
+            for node in [worker.clone(), other.clone()] {
+                world.done(RecordDisconnection { node, stream: STREAM, how: StreamEnd::Unseen });
+            }
         }
         world.now_ms += ms;
         world.done(Sweep {});
@@ -247,11 +192,4 @@ fn muster_labels_a_new_node_only_if_its_kubelet_cannot_set_all_the_labels_itself
     assert_eq!((relabel.nodes.len(), relabel.from.labels.len(), relabel.to.labels.len()), (2, 1, 2));
     world.done(RecordLabels { cluster: "c1".into(), relabel });
     assert_eq!(due(&world), None);
-}
-
-#[test]
-fn long_job_id_is_truncated_in_the_unknown_job_error() {
-    let (mut world, job) = (World::busy(), JobId("x".repeat(100_000)));
-    let refusal = world.apply(CancelJob { job, by_administrator: false }).unwrap_err();
-    assert!(refusal.to_string().len() < limits::TEXT_MAX);
 }

@@ -31,6 +31,7 @@ use muster_cluster::{
     },
     release::Release,
 };
+use muster_planner::maintenance::Wait;
 use muster_state::{
     NodeId, Phase, Reason, Refusal,
     command::{
@@ -38,10 +39,7 @@ use muster_state::{
         RecordAutomaticPlan, RecordDisconnection, RecordDrain, RecordHealth, RecordHello, RecordInspection,
         RecordPublication, Report, RetryNode, StartRollout, UpdateCluster,
     },
-    maintenance::{
-        Wait,
-        record::{Stage, Step},
-    },
+    maintenance::record::{Stage, Step},
     record::{Attachment, Cluster, ClusterSpec, Job, JobInput, JobKind, LockKind, StreamEnd},
 };
 use serde_json::json;
@@ -102,6 +100,10 @@ struct Fleet {
     lease: Option<Lease>,
     /// The add-on that has not rolled out, if any.
     addons: Option<AddonProblem>,
+    /// The nodes that run a DNS replica.
+    dns_nodes: Vec<NodeId>,
+    /// Why the replicas are not spread yet, if they are not.
+    dns_wait: Option<String>,
     /// The name of a Pod that is not Ready and fails the health check of every node, if any.
     unready_pod: Option<String>,
     /// Whether a PodDisruptionBudget protects a Pod on every Node.
@@ -130,6 +132,8 @@ impl Fleet {
             reports_versions: true,
             lease: None,
             addons: None,
+            dns_nodes: Vec::new(),
+            dns_wait: None,
             unready_pod: None,
             has_budget: false,
             publication: Publication::Done,
@@ -168,7 +172,9 @@ impl Fleet {
     }
 
     fn waits(&self) -> Vec<Wait> {
-        self.world.state.plan_maintenance(self.cluster(), self.world.now_ms).map(|it| it.plan.waits).unwrap_or_default()
+        muster_planner::maintenance::plan(&self.world.state, self.cluster(), self.world.now_ms)
+            .map(|it| it.plan.waits)
+            .unwrap_or_default()
     }
 
     fn step(&self, node: &NodeId) -> Option<Step> {
@@ -222,13 +228,18 @@ impl Fleet {
         self.world.done(RecordHealth { cluster: "c1".into(), health });
     }
 
+    /// Records that the leader reaches the cluster's API.
+    fn connect(&mut self) {
+        self.world.done(crate::conditions::link(muster_state::record::LinkCondition::Connected, "direct"));
+    }
+
     fn advance(&mut self) {
         self.world.advance_maintenance();
     }
 
     /// Returns the result of a node sync that starts now and evicts every Pod that can be evicted.
     fn sync(&self) -> RecordDrain {
-        let sync: Drain = self.world.state.node_sync(self.cluster(), self.world.now_ms);
+        let sync: Drain = muster_planner::maintenance::node_sync(&self.world.state, self.cluster(), self.world.now_ms);
         let left = |node: &DrainedNode| {
             let pods = u32::from(self.has_budget && node.options.disable_eviction != Some(true));
             PodsLeft { node: node.name.clone(), pods, waits_for: "shop/db".into(), daemons: None }
@@ -240,6 +251,8 @@ impl Fleet {
             verified: sync.verify.iter().map(|check| (check.name.clone(), self.unready_pod.clone())).collect(),
             leases: sync.reads_leases.then(|| Ok(leases.into())),
             addons: self.addons.clone(),
+            dns_nodes: self.dns_nodes.iter().map(|node| self.world.node(node).label()).collect(),
+            dns_wait: self.dns_wait.clone(),
             uncordoned: sync.uncordon.clone(),
             not_ready: self.not_ready.clone(),
             cordoned_by_others: self.cordoned.clone(),
@@ -262,7 +275,7 @@ impl Fleet {
 
     /// Returns whether a node sync is due, and whether a cluster inspection is due.
     fn due(&self) -> (bool, bool) {
-        let outlook = self.world.state.plan_maintenance(self.cluster(), self.world.now_ms);
+        let outlook = muster_planner::maintenance::plan(&self.world.state, self.cluster(), self.world.now_ms);
         outlook.map(|it| (it.plan.sync, it.plan.inspection)).unwrap_or_default()
     }
 
@@ -413,11 +426,12 @@ fn control_plane_upgrade_never_overlaps_with_joins_renewals_or_drift_checks() {
     fleet.send_hello(&id(2), OLD, |hello| hello.preflight.findings.push(ca_lost()));
     let (state, later_ms) = (&fleet.world.state, fleet.world.now_ms + 3_600_000);
     assert!(state.renewal_blocker(fleet.world.node(&id(2)), later_ms).is_some());
-    assert!(!state.is_ca_repair_due(fleet.world.node(&id(2)), later_ms));
+    assert!(state.task_need(fleet.world.node(&id(2)), JobKind::ReconcileControlPlane, later_ms).is_none());
     fleet.run();
     assert_eq!(fleet.jobs(JobKind::UpdateControlPlane), [1, 2, 3, 7].map(id));
     fleet.send_hello(&id(2), NEW, |hello| hello.preflight.findings.push(ca_lost()));
-    assert!(fleet.world.state.is_ca_repair_due(fleet.world.node(&id(2)), fleet.world.now_ms + 3_600_000));
+    fleet.world.now_ms += 3_600_000;
+    fleet.run_to(&id(2), JobKind::ReconcileControlPlane);
 }
 
 #[test]

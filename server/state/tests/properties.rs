@@ -225,7 +225,6 @@ fn user_command(state: &State, what: u8, [a, b, c]: [u8; 3]) -> Command {
                 name: (b % 5 == 0).then(|| world::name("cp1")),
                 replace: c % 2 == 0,
                 alongside: false,
-                undo: false,
                 force: false,
                 workers_only: false,
                 ignores_other_clusters: false,

@@ -149,7 +149,6 @@ impl World {
             name: None,
             replace: false,
             alongside: false,
-            undo: false,
             force: false,
             workers_only: false,
             ignores_other_clusters: false,

@@ -243,6 +243,13 @@ fn state_crate_has_no_io_dependencies() {
 }
 
 #[test]
+fn planner_depends_only_on_the_state_machine() {
+    let of_state = graph::dependencies_of("muster-state", "normal,build");
+    let more = graph::dependencies_of("muster-planner", "normal,build").into_iter();
+    assert_eq!(more.filter(|package| !of_state.contains(package)).collect::<Vec<_>>(), ["muster-planner"]);
+}
+
+#[test]
 fn change_to_the_state_machine_rebuilds_neither_the_cli_nor_storage() {
     for package in ["muster-cli", "muster-storage"] {
         let packages = graph::dependencies_of(package, "normal,build");

@@ -200,7 +200,7 @@ fn hundred_agents_update_across_a_leader_change_without_missing_a_job() -> Resul
         let next = muster_tests::eventually("another trial", LONG_TIMEOUT, || {
             waiting.iter().position(|it| it.log().contains("starting the trial")).ok_or_else(String::new)
         })?;
-        site.fleet.run_ok(&["job", "submit", "inspect", waiting.remove(next).name()])?;
+        site.fleet.run_ok(&["node", "inspect", waiting.remove(next).name()])?;
         if waiting.len() == 50 {
             site.fleet.servers[leader].kill()?;
             site.fleet.leader_other_than(leader)?;

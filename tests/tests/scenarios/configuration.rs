@@ -115,8 +115,9 @@ fn waiting_for_a_ready_cluster_fails_if_its_rollout_is_stopped_or_cancelled() ->
     let file = file + AUDIT_FLAG;
     fleet.run_ok(&["cluster", "pause"])?;
     apply_ok(&fleet, &file, &["--yes"])?;
-    assert_eq!(fleet.muster(&["cluster", "cancel"])?.code, 2);
-    fleet.run_ok(&["cluster", "cancel", "--yes"])?;
+    let operations = fleet.json(&["operation", "list"])?;
+    let open = operations["items"].as_array().into_iter().flatten().find(|it| it["done"] != true);
+    fleet.run_ok(&["operation", "cancel", open.and_then(|it| it["id"].as_str()).unwrap_or_default(), "--yes"])?;
     fleet.run_ok(&["cluster", "resume"])?;
     let cancelled = fleet.muster(&WAIT)?;
     ensure!(cancelled.code == 1 && cancelled.stderr.contains("cancelled"), "{cancelled:?}");

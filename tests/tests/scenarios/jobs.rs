@@ -29,7 +29,7 @@ fn add_user(server: &Server, name: &str, role: &str) -> Result<String> {
 
 #[test]
 #[ignore = "e2e: slow"]
-fn worker_runs_its_queued_jobs_after_reconnecting_unless_they_were_cancelled() -> Result<()> {
+fn worker_runs_its_queued_job_after_reconnecting() -> Result<()> {
     let server = Server::bootstrap()?;
     let file =
         ClusterFile::new("prod").pool("cp", "control-plane", "bound", &["cp1"]).pool("w", "worker", "bound", &["w1"]);
@@ -42,22 +42,14 @@ fn worker_runs_its_queued_jobs_after_reconnecting_unless_they_were_cancelled() -
 
     let (ann, bob) = (add_user(&server, "ann", "approver")?, add_user(&server, "bob", "viewer")?);
     for (node, who, why) in [("cp1", &ann, "role admin"), ("w1", &bob, "may not do this")] {
-        let refused = server.muster(&["job", "submit", "inspect", node, "--config", who])?;
+        let refused = server.muster(&["node", "inspect", node, "--config", who])?;
         ensure!(refused.code != 0 && refused.stderr.contains(why), "{refused:?}");
     }
-    let order = |more: &[&str]| -> Result<String> {
-        let name =
-            server.done(&[&["job", "submit", "inspect", "w1", "-o", "name", "--config", &ann], more].concat())?;
-        Ok(name.trim().strip_prefix("job/").context("no name of a job")?.to_owned())
-    };
-    let first = order(&[])?;
-    let second = order(&["--after", &first])?;
-    let third = order(&["--after", &second])?;
-    server.done(&["job", "cancel", &third, "--config", &ann])?;
+    let name = server.done(&["node", "inspect", "w1", "-o", "name", "--config", &ann])?;
+    let job = name.trim().strip_prefix("job/").context("no name of a job")?;
     worker.paste(&lines[1].line, "")?;
-    wait_for_line(&server, &["job", "list", "w1", "--config", &bob], &[&second, "inspect", "Done"])?;
-    wait_for_line(&server, &["job", "list"], &[&third, "Cancelled"])?;
-    assert_eq!(worker.simulated_steps(), ["1 join", "1 ready", &format!("1 {first}"), &format!("1 {second}")]);
+    wait_for_line(&server, &["job", "list", "w1", "--config", &bob], &[job, "inspect", "Done"])?;
+    assert_eq!(worker.simulated_steps(), ["1 join", "1 ready", &format!("1 {job}")]);
 
     let labelled = file.text().replace("role: worker", "role: worker\n      labels: { rack: r7 }");
     ensure!(!has_relabelled(&server));

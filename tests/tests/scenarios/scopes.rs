@@ -136,7 +136,6 @@ fn cluster_administrator_reaches_nothing_else_through_any_rpc() -> Result<()> {
     let (cluster, node, unassigned) =
         (id("clusters", "victim")?, id("nodes", "victim-cp")?, id("nodes", "unassigned")?);
     let token = text(&["token", "create", "--cluster=victim", "--pool=cp", "--node=victim-2"], "/stored/id")?;
-    let job = text(&["job", "submit", "inspect", "victim-cp"], "/id")?;
     let operation = text(&["node", "uncordon", "victim-cp", "--no-wait"], "/id")?;
     let actions = || Ok::<_, anyhow::Error>(server.done(&["audit", "export"])?.matches("/user/team").count());
     let actions_before = actions()?;
@@ -155,7 +154,7 @@ fn cluster_administrator_reaches_nothing_else_through_any_rpc() -> Result<()> {
         for (cluster, node) in targets.into_iter().filter(|_| !is_in(OWN_ACCOUNT)) {
             let request_id = format!("r{calls}");
             let named = [("request_id", &*request_id), ("cluster", cluster), ("node", node), ("nodes", node)];
-            let values = [&named[..], &[("id", &*token), ("job", &*job), ("operation", &*operation)]].concat();
+            let values = [&named[..], &[("id", &*token), ("operation", &*operation)]].concat();
             let (request, filled) = fill(&set, rpc.input_type(), &values);
             // These would be requests for the caller's own cluster.
             // The node of an applied token is a new name in that cluster.

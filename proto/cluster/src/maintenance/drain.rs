@@ -182,9 +182,12 @@ pub struct Drained {
     /// The reason why the rollout of kube-proxy, CoreDNS or one of [`Drain::workloads`] could not be
     /// confirmed. `None` if all have rolled out.
     pub addons: Option<AddonProblem>,
-    /// During a CA rotation, the names of the Nodes that run a DNS replica.
+    /// While kubelets restart without a drain, the names of the Nodes that run a DNS replica.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dns_nodes: Vec<String>,
+    /// What those restarts must wait for until the replicas are spread, if anything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns_wait: Option<String>,
 }
 
 /// The Pods that remain on a draining Node.

@@ -186,8 +186,6 @@ fn accepted(command: &Command, chosen: Option<&str>) -> AcceptedOptions {
         | Command::Lock(LockCommand::List) => client(TABLE).cluster(true),
         Command::Status | Command::Operation(_) => client(NAMED),
         Command::Node(command) => for_node(command, chosen),
-        Command::Job(JobCommand::Submit { .. }) => client(TABLE).cluster(true),
-        Command::Job(JobCommand::Cancel { .. }) => client(TABLE),
         Command::Lock(LockCommand::Release(_)) => client(NAMED).cluster(true),
         Command::Completion(_) | Command::Help(_) => accepts(LOCAL, TEXT),
         Command::Version(args) if args.client => accepts(LOCAL, DOCUMENT),
@@ -214,10 +212,9 @@ fn for_cluster(command: &ClusterCommand, chosen: Option<&str>) -> AcceptedOption
         ClusterCommand::Rbac { name, .. } => named(name, &[Format::Yaml]),
         ClusterCommand::List => accepts(CLIENT, TABLE),
         ClusterCommand::Describe { name } | ClusterCommand::AcceptData { name, .. } => named(name, NAMED),
-        ClusterCommand::Renew { name, .. }
-        | ClusterCommand::Cancel { name, .. }
-        | ClusterCommand::Pause { name }
-        | ClusterCommand::Resume { name } => optional(name),
+        ClusterCommand::Renew { name, .. } | ClusterCommand::Pause { name } | ClusterCommand::Resume { name } => {
+            optional(name)
+        }
         ClusterCommand::Upgrade(args) => optional(&args.name),
         ClusterCommand::RotateCa(args) => optional(&args.name),
         ClusterCommand::Restore(args) => named(&args.name, NAMED),
@@ -263,6 +260,7 @@ fn for_node(command: &NodeCommand, chosen: Option<&str>) -> AcceptedOptions {
     match command {
         NodeCommand::List(args) => for_get(args, chosen),
         NodeCommand::Describe { .. } => in_cluster,
+        NodeCommand::Inspect { .. } => accepts(CLIENT, TABLE).cluster(true),
         NodeCommand::Import(_) | NodeCommand::Machine(MachineCommand::Power(PowerCommand::Status { .. })) => {
             accepts(CLIENT, DOCUMENT).cluster(true)
         }

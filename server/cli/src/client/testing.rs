@@ -412,10 +412,6 @@ muster_proto::impl_service!(
         async fn list_jobs(&self, _: Request<ListJobsRequest>) -> RpcResult<JobList> {
             Err(Refusal::unimplemented("tested against a real server"))
         }
-
-        async fn cancel_job(&self, _: Request<CancelJobRequest>) -> RpcResult<Job> {
-            Err(Refusal::unimplemented("tested against a real server"))
-        }
     }
 );
 

@@ -75,6 +75,9 @@ pub enum ClusterCommand {
     Renew {
         /// Cluster name or ID; optional if there is only one cluster
         name: Option<String>,
+        /// Renew only this control plane's certificates
+        #[arg(long, conflicts_with = "force")]
+        node: Option<String>,
         /// Renew even if other control-plane nodes are down or joining
         #[arg(long)]
         force: bool,
@@ -88,16 +91,6 @@ pub enum ClusterCommand {
     RotateCa(crate::ca_rotation::RotateCaArgs),
     /// Upgrade Kubernetes on all nodes, after confirming the plan, and wait
     Upgrade(crate::args::UpgradeArgs),
-    /// Cancel the running rollout; each node keeps its current version and configuration
-    ///
-    /// This also cancels a restore that has not yet stopped a control plane.
-    Cancel {
-        /// Cluster name or ID; optional if there is only one cluster
-        name: Option<String>,
-        /// Skip the confirmation prompt
-        #[arg(short, long)]
-        yes: bool,
-    },
     /// Pause rollouts, reboots and drains; those in progress run to completion
     Pause {
         /// Cluster name or ID; optional if there is only one cluster

@@ -320,7 +320,7 @@ async fn approve(session: &Session, all: Vec<ApproveNodeRequest>) -> Result<Acti
                 done += 1;
                 // Replacements cannot be undone: removing the machine would not restore the node
                 // that it replaced.
-                undo.nodes.extend((!request.replace && !request.undo).then_some(node.id));
+                undo.nodes.extend((!request.replace).then_some(node.id));
             }
             Err(why) => {
                 let name = if request.name.is_empty() { &request.node } else { &request.name };

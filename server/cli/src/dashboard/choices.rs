@@ -97,14 +97,10 @@ pub(super) fn name_note(node: &Node) -> Option<String> {
 }
 
 /// Returns the options for approving a machine whose hardware identifiers match those of an
-/// existing or removed node. An option is preselected only if the machine is a former worker that
+/// existing node. An option is preselected only if the machine is a former worker that
 /// is re-enrolling.
 pub(super) fn duplicate_hardware_options(node: &Node) -> Vec<Choice> {
-    let options = if node.restorable_name.is_empty() {
-        [("is this machine, with new keys", "replace"), ("is another machine, and stays", "alongside")]
-    } else {
-        [("is this machine, unchanged: undo its removal", "undo"), ("is gone: join this machine as new", "add-as-new")]
-    };
+    let options = [("is this machine, with new keys", "replace"), ("is another machine, and stays", "alongside")];
     let options = options.map(|(label, option_value)| (label.to_owned(), option_value.to_owned())).to_vec();
     if node.previous_name.is_empty() { require_selection(options) } else { options }
 }
@@ -227,11 +223,5 @@ mod tests {
         let back = Node { has_duplicate_hardware: true, previous_name: "w-1".into(), ..new.clone() };
         let listed = Node { suggested_name: "w-2".into(), ..new.clone() };
         assert_eq!([&new, &back, &listed].map(offered_name), ["a1", "w-1", ""]);
-    }
-
-    #[test]
-    fn approval_form_offers_to_restore_a_removed_machine_or_to_add_it_as_a_new_node() {
-        let removed = Node { restorable_name: "w-1".into(), ..mk_node(1, "PendingApproval") };
-        assert_eq!(values(duplicate_hardware_options(&removed)), ["", "undo", "add-as-new"]);
     }
 }

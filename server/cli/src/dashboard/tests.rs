@@ -286,8 +286,6 @@ async fn approving_a_machine_with_duplicate_hardware_ids_requires_an_explicit_ch
     assert_eq!(question("000001").await.as_deref(), Some(""), "nothing is chosen for anybody");
     assert_eq!(question("000002").await.as_deref(), Some("replace"));
     assert_eq!(question("000003").await, None);
-    add(&pages.fleet_cache, [Node { restorable_name: "w-4".into(), ..mk_node(4, "PendingApproval") }]);
-    assert!(pages.get("/machine/000004").await.2.contains(r#"value="undo""#));
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! `muster cluster upgrade`, `cancel`, `pause` and `resume`. A rollout runs on the servers, so it
+//! `muster cluster upgrade`, `pause` and `resume`. A rollout runs on the servers, so it
 //! continues after these commands exit.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -133,21 +133,6 @@ pub(crate) async fn plan(request: &UpgradeClusterRequest, session: &Session) -> 
     let responses = session.call_slow(async |client| client.clusters().plan_upgrade(request.clone()).await).await?;
     let plan = first_message(responses).await?;
     plan.ok_or_else(|| Failure::new(Exit::Unreachable, "the server ended the call without sending an upgrade plan"))
-}
-
-pub(crate) async fn cancel(
-    name: Option<&str>,
-    yes: bool,
-    session: &Session,
-    console: &mut Console,
-) -> Result<(), Failure> {
-    let cluster = session.chosen_cluster(name).await?;
-    let mut open = operation::list(&cluster.id, session).await?;
-    open.retain(|it| !it.done && (it.r#type == "restore" || TYPES.contains(&it.r#type.as_str())));
-    let none = || {
-        Failure::new(Exit::Invalid, "the cluster has no running rollout or restore").with_next("muster operation list")
-    };
-    operation::cancel(open.last().ok_or_else(none)?, yes, session, console).await
 }
 
 /// An action that applies to all maintenance in a cluster, rather than to one node.

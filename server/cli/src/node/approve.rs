@@ -32,7 +32,7 @@ pub(crate) async fn run(
     if args.force {
         console.confirm("With --force, this machine may replace a working node. Continue?", args.yes)?;
     }
-    let is_new = args.name.is_none() && !args.replace && !args.undo;
+    let is_new = args.name.is_none() && !args.replace && node.restorable_name.is_empty();
     let offer = if is_new { offer(&node, target.as_ref(), session).await? } else { None };
     let name = match &offer {
         Some(offer) if console.interactive && !args.yes => prompt_for_name(offer, console)?,
@@ -46,7 +46,6 @@ pub(crate) async fn run(
         name,
         replace: args.replace,
         alongside: args.alongside,
-        undo: args.undo,
         force: args.force,
         ..approval(&node)
     };

@@ -23,6 +23,11 @@ pub enum NodeCommand {
         /// Name, hostname, serial number, ID, or ID prefix of at least 8 characters
         node: String,
     },
+    /// Run the preflight checks on a joined node again
+    Inspect {
+        /// Node name, ID, or ID prefix of at least 8 characters
+        node: String,
+    },
     /// Approve machines after comparing their key fingerprints with their consoles
     Approve(ApproveArgs),
     /// Reserve node names and pools from an inventory, without approving machines
@@ -153,11 +158,8 @@ pub struct ApproveArgs {
     /// kept.
     #[arg(long, conflicts_with = "replace")]
     pub alongside: bool,
-    /// Restore a node that was removed by mistake, without rejoining; its machine must be unchanged
-    #[arg(long, conflicts_with_all = ["matching", "returned", "replace", "alongside"])]
-    pub undo: bool,
     /// Replace a node even if its current machine still responds
-    #[arg(long, conflicts_with_all = ["matching", "returned", "undo"])]
+    #[arg(long, conflicts_with_all = ["matching", "returned"])]
     pub force: bool,
     /// Approve without comparing the fingerprint
     #[arg(short, long)]
@@ -248,7 +250,7 @@ pub struct RemoveNodeArgs {
     pub from: Option<IpNet>,
     /// Only drop Muster's record, and leave the machine, its Node and its etcd member as they are
     ///
-    /// The machine requests approval again, and `muster node approve --undo` restores its node.
+    /// The machine requests approval again, which restores a control plane. A worker joins as a new node.
     #[arg(long, conflicts_with_all = ["waiting", "powered_off", "dry_run"])]
     pub forget: bool,
     /// Skip the named nodes that do not exist

@@ -159,13 +159,13 @@ fn hint_after_forgetting(node: &Node) -> String {
         return asks.to_owned();
     }
     let left = if node.only_control_plane {
-        ". Leave the machine as it is: it holds the cluster's data, and `muster node approve ID --undo` reverts this"
+        ". Leave the machine as it is: it holds the cluster's data, and its approval restores the node"
     } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
         ". Its Node and its etcd member remain, and the member still counts towards quorum. To remove them, approve \
-         it with --undo, then remove it without --forget"
+         it, which restores the node, then remove it without --forget"
     } else if node.attempt > 0 {
-        ". Its Node remains, and its kubelet's certificate may stay valid for up to a year. To remove it, approve it \
-         with --undo, then remove it without --forget"
+        ". Its Node remains, and its kubelet's certificate may stay valid for up to a year. Remove the Node with \
+         `kubectl delete node`"
     } else {
         ""
     };

@@ -47,6 +47,14 @@ pub(crate) async fn finish(
 /// # Errors
 /// Fails if the operation ends with any other outcome, or stops until a user acts.
 pub(crate) async fn follow(id: &str, session: &Session, console: &mut Console) -> Result<Operation, Failure> {
+    require_success(watch(id, session, console).await?)
+}
+
+/// Prints the progress of the operation `id` until it has ended or stopped, and returns it.
+///
+/// # Errors
+/// Fails if no server can be reached.
+pub(crate) async fn watch(id: &str, session: &Session, console: &mut Console) -> Result<Operation, Failure> {
     let request = GetOperationRequest { operation: id.to_owned() };
     let open = async || session.call(async |client| client.operations().watch_operation(request.clone()).await).await;
     let (mut last, mut stopped_since) = (Operation::default(), None::<Instant>);
@@ -59,7 +67,15 @@ pub(crate) async fn follow(id: &str, session: &Session, console: &mut Console) -
         Ok(if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     };
     Box::pin(session.follow(open, console, each)).await?;
-    let describe = format!("muster operation describe {id}");
+    Ok(last)
+}
+
+/// Returns an operation that has succeeded.
+///
+/// # Errors
+/// Fails with the outcome of any other, or with the reason why it has stopped.
+pub(crate) fn require_success(last: Operation) -> Result<Operation, Failure> {
+    let describe = format!("muster operation describe {}", last.id);
     let (message, next) = match (last.done, last.outcome()) {
         (true, Outcome::Succeeded) => return Ok(last),
         (true, _) => (&last.message, &describe),

@@ -50,7 +50,6 @@ impl_mutating_request!(
     RemoveEtcdMemberRequest,
     ReleaseLockRequest,
     SubmitJobRequest,
-    CancelJobRequest,
     OperationRequest,
     RenewCertificatesRequest,
     RotateClusterCaRequest,

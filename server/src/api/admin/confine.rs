@@ -6,7 +6,7 @@
 //! changes.
 
 use muster_proto::admin::v1::*;
-use muster_state::{ClusterId, JobId, NodeId, State, TokenId, record::UserScope};
+use muster_state::{ClusterId, NodeId, State, TokenId, record::UserScope};
 use tonic::{Request, Status};
 
 use super::resolve;
@@ -90,11 +90,6 @@ impl Within<'_> {
         let is_own = self.scope.includes_token(self.state, &TokenId(text.to_owned()));
         is_own.then_some(()).ok_or_else(|| not_found("token", text))
     }
-
-    fn job(&self, text: &mut str) -> Outcome {
-        let node = self.state.job(&JobId(text.to_owned())).and_then(|job| self.state.nodes.get(&job.node));
-        node.filter(|node| self.scope.includes_node(self.state, node)).map(drop).ok_or_else(|| not_found("job", text))
-    }
 }
 
 /// Implements [`Confine`] from each field that holds a name, and the method of [`Within`] for it.
@@ -134,7 +129,6 @@ names! {
     RevokeTokenRequest { id: token }
     RenewTokenRequest { id: token }
     CreateJoinCommandRequest { cluster: cluster }
-    CancelJobRequest { job: job }
     SubmitJobRequest { node: node }
     ListJobsRequest { cluster: cluster_filter, node: node_filter }
     ListOperationsRequest { cluster: cluster_filter }

@@ -118,6 +118,34 @@ fn describe(remaining: &Remaining) -> impl Iterator<Item = String> {
         .map(|(names, what)| format!("these {what}: {}", list_names(names)))
 }
 
+/// Finds what the passes cannot renew, and adds the blockers that only the cluster shows.
+async fn inspect(server: &Server, cluster: &Cluster, intent: &Intent, plan: &mut RolloutPlan) -> Remaining {
+    let replaces = intent.until == RotationPass::Replace;
+    if intent.action.is_none() && !replaces {
+        plan.blockers.extend(Box::pin(kubernetes::check_start(server, cluster, &intent.keys)).await.err());
+    }
+    let mut remaining = Remaining::default();
+    if !plan.blockers.is_empty() {
+        return remaining;
+    }
+    // Before the reissue pass, all Pods and disconnected nodes still depend on the old keys, as without an overlap.
+    let judged_as = if intent.from == RotationPass::Trust { RotationPass::Replace } else { intent.until };
+    let distrusts_signer = intent.from == RotationPass::Trust || cluster.rotation_pass() == Some(RotationPass::Reissue);
+    if replaces || (intent.until == RotationPass::Distrust && distrusts_signer) {
+        match Box::pin(kubernetes::remaining(server, cluster, &intent.keys, judged_as)).await {
+            Ok(found) => remaining = found,
+            Err(why) if replaces => plan.warnings.push(format!("the cluster cannot be inspected: {why}")),
+            Err(why) => plan.blockers.push(format!("the cluster cannot be inspected: {why}")),
+        }
+    } else if intent.action.is_none() && intent.keys.contains(&SigningKey::Cluster) {
+        match Box::pin(kubernetes::outages(server, cluster)).await {
+            Ok(found) => remaining.outages = found,
+            Err(why) => plan.warnings.push(format!("the workloads cannot be inspected: {why}")),
+        }
+    }
+    remaining
+}
+
 /// Builds the plan from the records and from the cluster's API.
 pub(super) async fn build(server: &Server, cluster: &Cluster, intent: &Intent) -> CaRotationPlan {
     let (mut plan, is_simulated) = server.store.read(|state| {
@@ -134,25 +162,9 @@ pub(super) async fn build(server: &Server, cluster: &Cluster, intent: &Intent) -
         plan.seconds += seconds;
     }
     plan.warnings = warnings(cluster, intent, plan.control_planes);
-    let (replaces, mut remaining) = (intent.until == RotationPass::Replace, Remaining::default());
-    let is_last_chance =
-        intent.until == RotationPass::Distrust && cluster.rotation_pass() == Some(RotationPass::Reissue);
+    let mut remaining = Remaining::default();
     if !is_simulated && plan.blockers.is_empty() {
-        if replaces || is_last_chance {
-            match Box::pin(kubernetes::remaining(server, cluster, &intent.keys, intent.until)).await {
-                Ok(found) => remaining = found,
-                Err(why) if replaces => plan.warnings.push(format!("the cluster cannot be inspected: {why}")),
-                Err(why) => plan.blockers.push(format!("the cluster cannot be inspected: {why}")),
-            }
-        } else if intent.action.is_none() {
-            plan.blockers.extend(Box::pin(kubernetes::check_start(server, cluster, &intent.keys)).await.err());
-            if plan.blockers.is_empty() && intent.keys.contains(&SigningKey::Cluster) {
-                match Box::pin(kubernetes::outages(server, cluster)).await {
-                    Ok(found) => remaining.outages = found,
-                    Err(why) => plan.warnings.push(format!("the workloads cannot be inspected: {why}")),
-                }
-            }
-        }
+        remaining = Box::pin(inspect(server, cluster, intent, &mut plan)).await;
     }
     if !intent.restarts_pods {
         remaining.outages = Default::default();

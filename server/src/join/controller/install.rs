@@ -5,5 +5,5 @@ use muster_state::record::Node;
 use crate::controller::plan::{PlanInput, PlannedAction};
 
 pub(crate) fn plan(view: PlanInput<'_>, node: &Node) -> Option<PlannedAction> {
-    view.state.plan_install(node, view.now_ms).map(PlannedAction::propose)
+    muster_planner::install::plan(view.state, node, view.now_ms).map(PlannedAction::propose)
 }

@@ -5,7 +5,7 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
-use muster_cluster::maintenance::{drain::DrainOptions, gates::AddonProblem};
+use muster_cluster::maintenance::drain::DrainOptions;
 
 use super::{
     drain::{evict, pods::BlockReason},
@@ -16,11 +16,11 @@ use crate::kubernetes::{
     http_calls::{full_name, node_rows},
 };
 
-/// Moves one replica in each run. It does not try again, because the scheduler may have no other Node for it.
+/// Moves one replica for each piece of work. It does not try again, because the scheduler may have no other Node for it.
 #[derive(Default)]
 pub(super) struct Spreader {
-    /// The run of the rollout that `has_evicted` belongs to.
-    run: u64,
+    /// When the work that `has_evicted` belongs to began, in Unix milliseconds.
+    since_ms: u64,
     /// Whether this leader has evicted a replica.
     has_evicted: bool,
 }
@@ -44,12 +44,12 @@ impl Spreader {
     pub(super) async fn step(
         &mut self,
         api: &Client,
-        run: u64,
+        since_ms: u64,
         replicas: &[Pod],
         held: impl FnOnce() -> Option<String>,
-    ) -> Result<Option<AddonProblem>, LinkError> {
-        if self.run != run {
-            *self = Self { run, has_evicted: false };
+    ) -> Result<Option<String>, LinkError> {
+        if self.since_ms != since_ms {
+            *self = Self { since_ms, has_evicted: false };
         }
         let (ready, down): (Vec<_>, Vec<_>) = node_rows(api).await?.into_iter().partition(|row| row.ready);
         // A replica on a Node that is down neither starts nor ends.
@@ -71,7 +71,7 @@ impl Spreader {
             },
             None => is_moving(&replicas).then(moving),
         };
-        Ok(wait.map(|message| AddonProblem { message, is_of_rollout: true, ..AddonProblem::default() }))
+        Ok(wait)
     }
 }
 

@@ -23,13 +23,11 @@ use muster_cluster::{
     },
     facts::LIST_MAX,
 };
+use muster_planner::maintenance::Wait;
 use muster_state::{
     ClusterId, State,
     command::{Publication, RecordConfigMapDrift, RecordPublication},
-    maintenance::{
-        Wait,
-        record::{Rollout, Stage},
-    },
+    maintenance::record::{Rollout, Stage},
     record::Cluster,
 };
 use serde::{Deserialize, Serialize};
@@ -214,7 +212,8 @@ pub(crate) async fn reconcile(client: &Client, server: &Server, id: &ClusterId) 
 
 fn is_due(state: &State, cluster: &Cluster, now_ms: u64) -> bool {
     cluster.maintenance.stage() == Some(Stage::Publish)
-        && state.plan_maintenance(cluster, now_ms).is_some_and(|it| it.plan.waits.contains(&Wait::Publication))
+        && muster_planner::maintenance::plan(state, cluster, now_ms)
+            .is_some_and(|it| it.plan.waits.contains(&Wait::Publication))
 }
 
 /// Writes the running rollout's configuration to kubeadm's ConfigMaps, and records the progress.

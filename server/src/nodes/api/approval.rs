@@ -92,7 +92,6 @@ pub(super) fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNo
         name,
         replace,
         alongside,
-        undo,
         force,
     } = body;
     if key_fingerprint.is_empty() {
@@ -115,7 +114,6 @@ pub(super) fn parse(state: &State, body: ApproveNodeRequest) -> Result<ApproveNo
         pool: (!pool.is_empty()).then_some(pool),
         replace,
         alongside,
-        undo,
         force,
         workers_only: true,
         ignores_other_clusters: false,

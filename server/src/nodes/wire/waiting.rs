@@ -20,19 +20,18 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
     if let Some(node) = state.contested_node_of(machine) {
         return render_claimant(node, Wire { from: from.clone(), ..rendered });
     }
-    let (duplicate, undoable, former) =
-        (state.hardware_match_of(machine), state.undoable(machine), state.previous_name(machine));
+    let (duplicate, restorable, former) =
+        (state.hardware_match_of(machine), state.restorable_node(machine), state.previous_name(machine));
     let to = suggested.as_ref();
-    let (message, options) = match (undoable, duplicate) {
+    let (message, options) = match (restorable, duplicate) {
         _ if rendered.probed => ("it is being probed; this entry is removed if it does not respond".to_owned(), None),
         (Some(was), _) => {
             let why = state.removed_nodes.get(&was.id).map(|removed| removed.reason.clone()).unwrap_or_default();
             let text = format!(
-                "it was removed as {} ({why}); if that was a mistake and the machine is unchanged, --undo restores \
-                 that node",
+                "it was removed as {} ({why}), and holds etcd data: an approval restores that node",
                 was.label()
             );
-            (text, Some(" --undo".to_owned()))
+            (text, Some(String::new()))
         }
         (None, Some(duplicate)) => describe_duplicate(state, machine, duplicate, to),
         (None, None) if conflict.is_some() => (
@@ -69,11 +68,11 @@ pub(super) fn render(state: &State, machine: &Node, rendered: Wire) -> Wire {
         from: from.clone(),
         suggested_name: named.map(ToString::to_string).unwrap_or_default(),
         has_own_token: named.is_some() && bound.is_some_and(|token| token.node_name.as_ref() == named),
-        has_duplicate_hardware: duplicate.is_some() && undoable.is_none(),
+        has_duplicate_hardware: duplicate.is_some() && restorable.is_none(),
         previous_name: former.map(Node::label).unwrap_or_default(),
         previous_cluster: former.map(|former| cluster_name(state, former)).unwrap_or_default(),
-        restorable_name: undoable.map(Node::label).unwrap_or_default(),
-        matches_removed_node: undoable.is_some() || was_removed,
+        restorable_name: restorable.map(Node::label).unwrap_or_default(),
+        matches_removed_node: restorable.is_some() || was_removed,
         offer: Some(offer(state, machine, None)),
         has_caveat: has_note,
         ..rendered
@@ -112,7 +111,7 @@ pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>)
     } else {
         None
     };
-    if let Some(was) = state.undoable(machine) {
+    if let Some(was) = state.restorable_node(machine) {
         return NameSuggestion { name: was.label(), ..NameSuggestion::default() };
     }
     let placement = placement.or_else(|| to.and_then(|to| Some((state.clusters.get(&to.cluster)?, to.pool.as_str()))));

@@ -19,7 +19,7 @@ messages! {
     pending_machines(count) = "{count} pending machines";
     unrecorded_certificate(node, key) = "an unrecorded certificate of {node} for key {key}";
     lost_log_position(node) = "a Raft log position that the servers have lost, presented by {node}";
-    job_for_node(kind, argument, node) = "job {kind} {argument:?} for {node}";
+    job_for_node(kind, node) = "job {kind} for {node}";
     cluster_with_options(name, options) = "cluster {name}{options}";
     upgrade_target(cluster, releases) = "cluster {cluster} to {releases}";
     action_on_cluster(action, cluster) = "{action} of cluster {cluster}";

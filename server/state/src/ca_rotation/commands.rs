@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::record::{KeyPair, RotationOptions, RotationPass};
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
+    conflict::NewWork,
     disruption::control_planes::why_unable,
     maintenance::{
         commands::start_rollout::begin_rollout,
@@ -64,7 +65,6 @@ impl State {
         until: RotationPass,
     ) -> Vec<Message> {
         let replaces = until == RotationPass::Replace;
-        let other = cluster.maintenance.running().filter(|rollout| rollout.rotation.is_none());
         let stale = match new_keys.map(|new| new.is_superset(&cluster.rotatable_keys())) {
             Some(true) if replaces => None,
             // The new revision would hide every claim, and the other keys would stay.
@@ -72,9 +72,8 @@ impl State {
             Some(true) | None => self.why_keys_are_stale(cluster),
         };
         let mut all = vec![
-            cluster.is_restoring().then(msg::cluster_is_restored),
+            NewWork::CaRotation.refusal(cluster, None),
             cluster.may_be_outdated().then(msg::rotation_needs_current_records),
-            other.map(|rollout| msg::rollout_in_progress(&rollout.target())),
             stale,
         ];
         let Some(keys) = new_keys else { return all.into_iter().flatten().collect() };
@@ -135,7 +134,7 @@ impl RotateClusterCa {
             _ if self.revision != cluster.pki.revisions.control_plane => return Some(msg::rotation_changed()),
             (RotationAction::Begin { keys, .. }, _) => {
                 new_keys = Some(keys.keys().copied().collect());
-                &[Trust, Reissue, Replace]
+                &[Trust, Reissue, Distrust, Replace]
             }
             (_, None) => return Some(msg::rotation_not_begun()),
             (RotationAction::Undo, Some(it)) if it.pass.is_final() || it.is_undone => {
@@ -145,17 +144,17 @@ impl RotateClusterCa {
                 if it.pass == Trust {
                     &[Distrust]
                 } else {
-                    &[Reissue]
+                    &[Reissue, Distrust]
                 }
             }
             (RotationAction::Continue, Some(it)) => match it.pass {
-                Trust => &[Trust, Reissue],
-                Reissue if it.is_verified => &[Reissue, Distrust],
-                Reissue | Distrust | Replace => std::slice::from_ref(&it.pass),
+                Trust => &[Trust, Reissue, Distrust],
+                Reissue => &[Reissue, Distrust],
+                Distrust | Replace => std::slice::from_ref(&it.pass),
             },
         };
         let blocker = state.rotation_blockers(cluster, new_keys.as_ref(), until).into_iter().next();
-        blocker.or_else(|| (!allowed.contains(&until)).then(msg::rotation_needs_reissue))
+        blocker.or_else(|| (!allowed.contains(&until)).then(msg::rotation_changed))
     }
 
     /// Describes the request for the audit log.

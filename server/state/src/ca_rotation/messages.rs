@@ -14,7 +14,6 @@ messages! {
     rotation_changed() = "the cluster's keys have changed since the plan: run the command again";
     rotation_not_begun() = "no CA rotation is in progress";
     rotation_is_final() = "the old keys are already being distrusted: complete the rotation, and then start another";
-    rotation_needs_reissue() = "the keys can be distrusted only after the reissue pass has completed";
     rotation_needs_keys() = "name at least one key to rotate";
     rotation_omits_key(key) = "the unfinished rotation includes the {key} key: include it too";
     rotation_lacks_key(key, file) = "the {key} key cannot be rotated, because Muster does not have {file}";

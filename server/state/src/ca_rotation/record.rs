@@ -87,7 +87,7 @@ pub enum RotationPass {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RotationOptions {
-    /// The last pass to apply.
+    /// The last pass that a user has confirmed. Each pass begins only once the one before it is verified.
     pub until: RotationPass,
     /// Whether the leader restarts the Pods that may trust only the old cluster CA.
     pub restarts_pods: bool,

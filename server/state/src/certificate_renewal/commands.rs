@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterId, NodeId, Reason, Refusal, State, limits,
+    ClusterId, NodeId, Reason, Refusal, State,
+    conflict::NewWork,
+    limits,
     message::msg,
     operation::Kind,
     record::{JobKind, Renewal},
@@ -25,8 +27,8 @@ pub struct RenewCertificates {
 
 impl RenewCertificates {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        if state.cluster(&self.cluster)?.is_restoring() {
-            return Err(Refusal::invalid("cluster", msg::cluster_is_restored()));
+        if let Some(why) = NewWork::Renewal.refusal(state.cluster(&self.cluster)?, None) {
+            return Err(Refusal::invalid("cluster", why));
         }
         let joined = state.control_planes(&self.cluster).filter(|node| node.has_joined());
         let joined: Vec<NodeId> = joined.map(|node| node.id.clone()).collect();

@@ -5,21 +5,16 @@ use muster_cluster::{JobArgument, ca_rotation::SigningKey, facts::KUBELET_CERTIF
 
 use crate::{
     NodeId, PauseReason, Refusal, State,
+    conflict::NewWork,
     disruption::control_planes::why_unable,
-    maintenance::commands::advance_maintenance::require,
+    maintenance::tasks::TaskNeed,
     message::{Message, msg},
-    record::{CaCertificate, Cluster, Job, JobInput, JobKind, JobState, Node},
+    record::{CaCertificate, Cluster, Job, JobKind, Node},
 };
 
 const KIND: JobKind = JobKind::ReissueKubeletCertificate;
-/// Repairs that follow each other within this many milliseconds back off, even if they succeed.
-const REPEAT_MS: u64 = 3_600_000;
 
 impl Node {
-    fn last_kubelet_repair(&self) -> Option<&Job> {
-        self.jobs.iter().rfind(|job| job.kind == KIND)
-    }
-
     /// Checks whether the leader has last seen the node's Node as not Ready.
     pub(crate) fn is_observed_not_ready(&self) -> bool {
         self.api.as_ref().and_then(|observed| observed.node.as_ref()).is_some_and(|node| !node.ready)
@@ -62,9 +57,11 @@ impl State {
         };
         if !cluster.issues_certificates() {
             Some(msg::kubelet_repair_needs_ca_key())
-        } else if !node.has_joined() || node.maintenance.removal.is_some() {
+        } else if !node.has_joined() {
             Some(msg::kubelet_repair_needs_member())
-        } else if cluster.is_restoring() || cluster.is_paused_for(PauseReason::ClockMismatch) {
+        } else if let Some(open) = NewWork::KubeletRepair.holder(cluster, Some(node)) {
+            Some(open.describe(cluster))
+        } else if cluster.is_paused_for(PauseReason::ClockMismatch) {
             Some(msg::kubelet_repair_paused())
         } else if cluster.may_be_outdated() {
             // The records may lack a lock or a removal.
@@ -76,31 +73,20 @@ impl State {
 
     /// Describes what Muster does about a kubelet without a valid certificate.
     pub(crate) fn kubelet_repair_status(&self, node: &Node) -> Option<Message> {
-        let failed = node.last_kubelet_repair().filter(|job| job.state == JobState::Failed);
+        let failed = node.failed_job(KIND);
         let failure = || failed.map(|job| msg::kubelet_repair_failed(&job.evidence.message));
         self.why_kubelet_is_not_repaired(node).or_else(failure).filter(|_| self.lacks_kubelet_certificate(node))
     }
 
-    /// Checks whether `node` needs a new kubelet certificate, and has no backoff to wait for.
-    pub(crate) fn is_kubelet_repair_due(&self, node: &Node, now_ms: u64) -> bool {
+    /// Returns the need for the job that replaces the certificate of the node's kubelet.
+    pub(crate) fn kubelet_repair_need<'a>(&self, cluster: &Cluster, node: &'a Node) -> Option<TaskNeed<'a>> {
         // A repair that fails after writing the certificate ends the finding, but has not restarted the kubelet.
-        let has_failed = node.last_kubelet_repair().is_some_and(|job| job.state == JobState::Failed);
-        (self.lacks_kubelet_certificate(node) || has_failed)
-            && self.why_kubelet_is_not_repaired(node).is_none()
-            && node.last_kubelet_repair().is_none_or(|job| !job.is_open() && now_ms >= job.retry_at_ms())
-    }
-
-    /// Gives a node the job that replaces its kubelet's certificate.
-    pub(crate) fn start_kubelet_repair(&mut self, id: &NodeId) -> Result<(), Refusal> {
-        let node = self.node(id)?;
-        require(self.is_kubelet_repair_due(node, self.now_ms))?;
-        let recent = node.last_kubelet_repair().filter(|job| self.now_ms < job.finished_ms.saturating_add(REPEAT_MS));
-        let failures = recent.map_or(0, |job| job.failures.saturating_add(u32::from(job.state == JobState::Done)));
-        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
-        let endpoint = JobArgument::Text(cluster.map(|it| it.endpoint().to_owned()).unwrap_or_default());
-        let permit = self.permit(id, KIND, &[])?;
-        self.add_job(permit, |job| Job { input: JobInput::Task(endpoint), failures, ..job });
-        Ok(())
+        let is_needed = self.lacks_kubelet_certificate(node) || node.failed_job(KIND).is_some();
+        (is_needed && self.why_kubelet_is_not_repaired(node).is_none()).then(|| TaskNeed {
+            argument: JobArgument::Text(cluster.endpoint().to_owned()),
+            previous: node.jobs.iter().rfind(|job| job.kind == KIND),
+            ..TaskNeed::default()
+        })
     }
 
     /// Authorises the one certificate of the node's open repair or rotation job, if it has one. Returns

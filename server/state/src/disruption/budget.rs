@@ -64,7 +64,7 @@ pub enum Readiness {
 impl Readiness {
     /// Returns `given`, with [`Override::NotReady`] if `disruption` only restarts what is already down. A
     /// drain has that override only through its request, because it may precede a wipe.
-    pub(crate) fn overrides(self, disruption: Disruption, given: &[Override]) -> Vec<Override> {
+    pub fn overrides(self, disruption: Disruption, given: &[Override]) -> Vec<Override> {
         let restarts =
             matches!(disruption, Disruption::ConfigureHost | Disruption::RestartKubelet | Disruption::PowerOff);
         given.iter().copied().chain((restarts && self == Self::NotReady).then_some(Override::NotReady)).collect()
@@ -96,19 +96,19 @@ impl PoolUsage {
     }
 
     /// Records that a node which was already counted as `node` is drained.
-    pub(crate) fn drain(&mut self, node: Availability) {
+    pub fn drain(&mut self, node: Availability) {
         self.occupy(node);
         self.schedulable = self.schedulable.saturating_sub(u32::from(node.is_schedulable()));
         self.out_of_service += u32::from(node != Availability::InMaintenance);
     }
 
     /// Checks whether a node that counts as `node` is the pool's last schedulable one.
-    pub(crate) const fn is_last(self, node: Availability) -> bool {
+    pub const fn is_last(self, node: Availability) -> bool {
         node.is_schedulable() && self.schedulable == 1
     }
 
     /// Checks whether the pool has no schedulable node until some maintenance ends.
-    pub(crate) const fn is_emptied(self) -> bool {
+    pub const fn is_emptied(self) -> bool {
         self.schedulable == 0 && self.out_of_service > 0
     }
 
@@ -131,7 +131,7 @@ impl PoolUsage {
 impl Cluster {
     /// Returns the position in the spec of the pool whose budget the node uses. A pool cannot be removed
     /// while it has a node.
-    pub(crate) fn pool_index(&self, node: &Node) -> usize {
+    pub fn pool_index(&self, node: &Node) -> usize {
         let position = |name: &String| self.spec.pools.iter().position(|pool| pool.name == *name);
         let former = node.maintenance.cycle.as_ref().filter(|it| it.is_active()).and_then(|it| it.former_pool.as_ref());
         // A successor that joins another pool still holds its place in the pool that has lost a node.
@@ -140,7 +140,7 @@ impl Cluster {
     }
 
     /// Returns how `node` counts against its pool's budget.
-    pub(crate) fn availability(&self, node: &Node) -> Availability {
+    pub fn availability(&self, node: &Node) -> Availability {
         let (own, record) = (&node.maintenance, &self.maintenance);
         let has_job = node.has_joined() && node.open_jobs().any(|job| Disruption::of(job.kind).is_some());
         let is_skipped =
@@ -181,7 +181,7 @@ impl Cluster {
 
 impl State {
     /// Returns whether `node` is known not to work. A silent agent alone shows nothing.
-    pub(crate) fn readiness(&self, cluster: &Cluster, node: &Node) -> Readiness {
+    pub fn readiness(&self, cluster: &Cluster, node: &Node) -> Readiness {
         #[cfg(feature = "testing")]
         if crate::testing::Safeguard::NotReadyOverride.is_removed() {
             return Readiness::Ready;
@@ -204,7 +204,7 @@ impl State {
     }
 
     /// Returns the usage of each of the cluster's pools, in the order of its spec.
-    pub(crate) fn pool_usage(&self, cluster: &Cluster) -> Vec<PoolUsage> {
+    pub fn pool_usage(&self, cluster: &Cluster) -> Vec<PoolUsage> {
         let mut pools = vec![(PoolUsage::default(), 0); cluster.spec.pools.len()];
         let mut count = |pool: usize, availability: Availability| {
             if let Some((usage, size)) = pools.get_mut(pool) {
@@ -263,7 +263,7 @@ impl State {
     }
 
     /// Returns the name of another control plane whose return the control plane `node` must await.
-    pub(crate) fn absent_control_plane<'a>(&self, cluster: &'a Cluster, node: &Node) -> Option<&'a NodeName> {
+    pub fn absent_control_plane<'a>(&self, cluster: &'a Cluster, node: &Node) -> Option<&'a NodeName> {
         let is_awaited = |(name, place): &(&NodeName, &Place)| {
             let successor = self.node_named(&cluster.id, name);
             let is_other = successor.is_none_or(|it| it.id != node.id);

@@ -118,7 +118,7 @@ fn is_between_jobs(node: &Node) -> bool {
 }
 
 /// Returns why the node's agent cannot be given this kind of job now, if there is a reason.
-pub(crate) fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
+pub fn why_unable(node: &Node, kind: JobKind) -> Option<Message> {
     if node.locked.is_some() || !node.has_verified_key() {
         return Some(msg::locked_or_unverified());
     }

@@ -22,11 +22,8 @@ messages! {
     replaced_node_ready(node) =
         "the Kubernetes Node of {node} is Ready in its cluster. If its machine lost power, it becomes NotReady within \
          about a minute. Replacing a working node requires --force";
-    undo_impossible() =
-        "requires a removed machine that had joined and still has its keys, and whose pool and name are available";
-    undo_with_placement() = "restores the previous cluster, pool and name: omit those options";
-    was_only_control_plane(name) =
-        "this machine was {name}, the only control plane of its cluster, and holds its data: --undo restores it as \
+    was_control_plane(name) =
+        "this machine was the control plane {name}, and holds its data: an approval restores it as \
          that node. A different cluster, pool or name requires --force";
     key_fingerprint() = "the key fingerprint";
     machine_facts() = "the machine's facts";

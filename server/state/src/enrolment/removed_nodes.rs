@@ -90,8 +90,8 @@ impl State {
         like.filter(|(_, removed)| removed.keys.contains(key) || !are_two_machines(&removed.hardware, facts))
     }
 
-    /// Keeps the full record of a node that was just removed, so that the removal can be undone.
-    pub(crate) fn keep_for_undo(&mut self, mut node: Node) {
+    /// Keeps the full record of a node that was just forgotten, whose machine still has its address and its data.
+    pub(crate) fn keep_forgotten(&mut self, mut node: Node) {
         // A resumed node must not continue a removal, and one that was stopped cannot resume.
         if let Some(removal) = node.maintenance.removal.take() {
             if removal.is_final {
@@ -101,7 +101,7 @@ impl State {
             node.hold(msg::removal_cancelled(), self.now_ms);
         }
         let kept = self.removed_nodes.iter().filter(|(_, removed)| removed.record.is_some());
-        if kept.clone().count() >= limits::UNDOABLE_REMOVALS_MAX
+        if kept.clone().count() >= limits::FORGOTTEN_NODES_KEPT
             && let Some(oldest) = record_to_evict(kept).and_then(|id| self.removed_nodes.get_mut(&id))
         {
             oldest.record = None;
@@ -111,17 +111,17 @@ impl State {
         }
     }
 
-    /// Returns the former node record of a pending machine that was removed earlier, if the removal
-    /// can be undone. The machine must still have that node's keys and agent state, and the node's
+    /// Returns the former node record of a pending machine that was a control plane, and
+    /// was forgotten. The machine must still have that node's keys and agent state, and the node's
     /// pool and name must still be available.
-    pub fn undoable(&self, machine: &Node) -> Option<&Node> {
+    pub fn restorable_node(&self, machine: &Node) -> Option<&Node> {
         machine.pending_from()?;
         let was = self.removed_nodes.get(&machine.facts.was_node.as_str().into())?.record.as_deref()?;
         let place = was.placement()?;
         let pool = self.clusters.get(&place.cluster)?.spec.pool(&place.pool)?;
         let is_free = pool.role == place.role && self.node_named(&place.cluster, &place.name).is_none();
         let has_keys = was.identity.has_keys(&machine.identity.key, &machine.identity.sealing_key);
-        (is_free && has_keys).then_some(was)
+        (is_free && has_keys && was.is_control_plane()).then_some(was)
     }
 
     /// Checks whether the node is the only joined control-plane node of a cluster that Muster
@@ -136,8 +136,8 @@ impl State {
 
     /// Clears the removal record of a machine that a user has explicitly admitted again, into `cluster`.
     pub(crate) fn readmit(&mut self, cluster: &ClusterId, key: &Digest, facts: &Facts) {
-        // A machine can claim any hardware identifiers. Only the node's own key clears a removal that
-        // can be undone, or one in another cluster.
+        // A machine can claim any hardware identifiers. Only the node's own key clears the record of a
+        // forgotten node, or one in another cluster.
         let is_foreign = |it: &RemovedNode| it.cluster.as_ref().is_some_and(|of| of != cluster);
         let is_it = |it: &RemovedNode| it.keys.contains(key) || (it.record.is_none() && !is_foreign(it));
         let found = self.find_removed(key, facts).filter(|(_, removed)| is_it(removed));

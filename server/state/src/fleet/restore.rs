@@ -156,7 +156,7 @@ impl State {
             node.install.wipe.clear();
             node.withdraw_jobs(|_| true, msg::job_fleet_restored(), self.now_ms);
         }
-        // These removals cannot be undone, because the keys belonged to the old fleet.
+        // These nodes cannot be restored, because the keys belonged to the old fleet.
         self.removed_nodes.values_mut().for_each(|removed| removed.record = None);
         self.rollback = None;
         // A fenced machine may have returned after the backup.

@@ -8,11 +8,12 @@ use muster_cluster::{
 };
 
 use crate::{
-    NodeId, Refusal, State,
+    State,
+    conflict::NewWork,
     disruption::control_planes::why_unable,
-    maintenance::commands::advance_maintenance::require,
+    maintenance::tasks::TaskNeed,
     message::{Message, msg},
-    record::{Cluster, Job, JobInput, JobKind, JobState, Node},
+    record::{Cluster, Job, JobKind, JobState, Node},
 };
 
 impl Node {
@@ -49,26 +50,11 @@ impl State {
         node.image_import(&argument).is_none_or(|job| job.state != JobState::Done).then_some(argument)
     }
 
-    /// Checks whether `node` needs the job `import-images`, and has no backoff to wait for.
-    pub(crate) fn is_import_due(&self, node: &Node, now_ms: u64) -> bool {
-        let Some(argument) = self.needed_import(node) else { return false };
-        let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
-        cluster.is_some_and(|cluster| cluster.safety_pause().is_none())
-            && node.maintenance_job().is_none()
-            && node.open_jobs().all(|job| job.kind != JobKind::ImportImages)
-            && node.image_import(&argument).is_none_or(|job| now_ms >= job.retry_at_ms())
-    }
-
-    /// Gives a node the job that imports its bundle's images.
-    pub(crate) fn start_import(&mut self, id: &NodeId) -> Result<(), Refusal> {
-        let node = self.node(id)?;
-        let Some(argument) = self.needed_import(node).filter(|_| self.is_import_due(node, self.now_ms)) else {
-            return require(false);
-        };
-        let failures = node.image_import(&argument).map_or(0, |job| job.failures);
-        let permit = self.permit(id, JobKind::ImportImages, &[])?;
-        self.add_job(permit, |job| Job { input: JobInput::Task(argument), failures, ..job });
-        Ok(())
+    /// Returns the need for the job that imports the images of the node's bundle.
+    pub(crate) fn import_need<'a>(&self, cluster: &Cluster, node: &'a Node) -> Option<TaskNeed<'a>> {
+        let argument = self.needed_import(node)?;
+        let is_free = NewWork::ImageImport.may_start(cluster, Some(node)) && node.maintenance_job().is_none();
+        is_free.then(|| TaskNeed { previous: node.image_import(&argument), argument, ..TaskNeed::default() })
     }
 
     /// Returns the error of the import that `node` still needs, if its last attempt failed.

@@ -66,7 +66,7 @@ impl State {
 
     /// Returns the part of a job's target that selects the software. The files of `release` take
     /// precedence over those of the bundle. Without a release, the version and the files are empty.
-    pub(crate) fn software_target(&self, cluster: &Cluster, node: &Node, release: Option<&Release>) -> Target {
+    pub fn software_target(&self, cluster: &Cluster, node: &Node, release: Option<&Release>) -> Target {
         let (spec, control_plane, software) = (&cluster.spec, node.is_control_plane(), cluster.software_source(node));
         let Release { version, mut files } = release.cloned().unwrap_or_default();
         let bundle = self.artifact(ArtifactKind::Bundle, &version, &node.facts.architecture);

@@ -15,45 +15,6 @@ use crate::{
     state::Context,
 };
 
-/// Cancels a user-requested job and the jobs that depend on it. This never stops a process on a
-/// machine: a running job can be cancelled only while its agent is disconnected.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct CancelJob {
-    /// The job to cancel.
-    pub job: JobId,
-    /// Whether the user has the role `admin`.
-    pub by_administrator: bool,
-}
-
-impl CancelJob {
-    pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
-        let job = state.job(&self.job).ok_or_else(|| Refusal::not_found("job", &self.job))?;
-        if !job.is_order() {
-            return Err(Refusal::invalid("job", msg::job_not_cancellable()));
-        }
-        let node = state.node(&job.node)?;
-        check_role(node, job.kind, self.by_administrator)?;
-        match job.state {
-            JobState::Cancelled => return Ok(()),
-            JobState::Done | JobState::Failed => return Err(Refusal::invalid("job", msg::job_already_ended())),
-            JobState::Running if node.attached.is_some() => {
-                let minutes = job.kind.limit_ms() / 60_000;
-                let problem = msg::job_running(&job.id, &minutes);
-                return Err(Refusal::WrongPhase { phase: node.phase, problem });
-            }
-            JobState::Waiting | JobState::Running => {}
-        }
-        let (id, text) = (node.id.clone(), msg::job_cancelled(&job.id, &job.kind));
-        if let Some(node) = state.nodes.get_mut(&id) {
-            node.withdraw_jobs(|job| job.id == self.job, msg::cancelled_by_user(), context.now_ms);
-        }
-        state.node_event(false, Reason::JobCancelled, text, &id);
-        state.refresh_node(&id);
-        Ok(())
-    }
-}
-
 /// Grants a free cluster lock to a node for one join attempt. The `init` lock is granted for the
 /// node's next attempt, and the `etcd-join` lock for its current one. A node that already holds the
 /// lock can be granted it again for a later attempt.
@@ -204,56 +165,39 @@ pub struct SubmitJob {
     pub node: NodeId,
     /// The kind of job.
     pub kind: JobKind,
-    /// The job's argument. Empty if the kind takes none.
-    pub argument: String,
-    /// An earlier user-requested job of the same node that must succeed before this one runs.
-    pub after: Option<JobId>,
     /// Whether the user has the role `admin`.
     pub by_administrator: bool,
 }
 
 impl SubmitJob {
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<u64, Refusal> {
-        let text = (!self.argument.is_empty()).then(|| JobArgument::Text(self.argument.clone()));
-        let (node, input) = (state.node(&self.node)?, JobInput::Order(text.unwrap_or_default()));
-        let Some(rules) = self.kind.submission_rules() else {
+        let node = state.node(&self.node)?;
+        if self.kind.submission_rules().is_none() {
             return Err(Refusal::invalid("kind", msg::job_kind_reserved(&self.kind)));
-        };
-        check_role(node, self.kind, self.by_administrator)?;
-        if rules.check(&self.argument).is_err() {
-            return Err(Refusal::invalid("argument", msg::invalid_job_argument(&self.kind, &self.argument)));
         }
+        check_role(node, self.kind, self.by_administrator)?;
         node.check_unlocked()?;
         if !node.has_joined() || !node.has_verified_key() {
             return Err(Refusal::WrongPhase { phase: node.phase, problem: msg::job_needs_joined_node() });
         }
         check_agent_supports(node, self.kind)?;
-        if let Some(same) =
-            node.open_jobs().find(|job| job.kind == self.kind && job.input == input && job.after == self.after)
-        {
+        if let Some(same) = node.open_jobs().find(|job| job.kind == self.kind) {
             return Err(Refusal::Exists { kind: msg::kind_identical_job(), name: same.id.to_string() });
         }
-        if node.open_jobs().filter(|job| job.is_order()).count() >= limits::OPEN_ORDERS_MAX {
-            return Err(Refusal::full(msg::open_jobs_per_node(), limits::OPEN_ORDERS_MAX));
-        }
-        let may_succeed = |job: &Job| job.is_order() && (job.is_open() || job.state == JobState::Done);
-        if self.after.as_ref().is_some_and(|id| !node.job(id).is_some_and(may_succeed)) {
-            return Err(Refusal::invalid("after", msg::invalid_job_dependency()));
-        }
         if self.kind == JobKind::RenewCertificates {
-            let number = state.start_renewal(&self.node, &[Override::Now], self.after)?;
+            let number = state.start_renewal(&self.node, &[Override::Now])?;
             state.request_node_operations(crate::operation::Kind::CertificateRenewal, &[self.node].into());
             return Ok(number);
         }
         let permit = state.permit(&self.node, self.kind, &[Override::Now])?;
-        let number = state.add_job(permit, |job| Job { input, after: self.after, ..job });
+        let number = state.add_job(permit, |job| Job { input: JobInput::Order(JobArgument::None), ..job });
         let text = msg::job_requested(&JobId::numbered(number), &self.kind);
         state.node_event(false, Reason::JobSubmitted, text, &self.node);
         Ok(number)
     }
 }
 
-/// Checks that the user's role allows creating or cancelling this kind of job on the node.
+/// Checks that the user's role allows creating this kind of job on the node.
 pub(crate) fn check_role(node: &Node, kind: JobKind, is_administrator: bool) -> Result<(), Refusal> {
     let is_for_approvers = kind.submission_rules().is_some_and(|rules| !rules.needs_administrator);
     if is_administrator || (is_for_approvers && !node.is_control_plane()) {

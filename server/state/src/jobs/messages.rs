@@ -1,22 +1,12 @@
 //! Messages about jobs.
 
-use muster_cluster::JobKind;
-
-use crate::message::Message;
-
 use crate::message::messages;
 
 messages! {
-    job_not_cancellable() = "was started by Muster and cannot be cancelled";
-    job_already_ended() = "has already ended";
-    job_running(id, minutes) = "{id} is running and cannot be interrupted; its timeout is {minutes} min";
-    job_cancelled(id, kind) = "{id} ({kind}) was cancelled";
     cancelled_by_user() = "cancelled by a user";
     job_kind_reserved(kind) = "{kind} can only be started by Muster";
     job_needs_joined_node() = "only a joined node can run jobs";
     kind_identical_job() = "an identical job";
-    open_jobs_per_node() = "open jobs per node";
-    invalid_job_dependency() = "must be a user-requested job of this node that is waiting, running or has succeeded";
     job_requested(id, kind) = "{id} ({kind}) was requested";
     job_on_control_plane() = "a job on a control plane";
     job_of_kind(kind) = "a job of kind {kind}";
@@ -39,13 +29,5 @@ messages! {
     kubelet_not_running() = "its kubelet is not running";
     its_certificates_have_expired() = "its certificates have expired";
     static_pod_not_running(pod) = "its {pod} is not running";
-    job_dependency_failed(id) = "it depends on {id}, which did not succeed";
-    invalid_job_argument(kind, argument) = "{}", argument_error(kind, argument).unwrap_or_default();
     done() = "done";
-}
-
-/// Returns the validation error for a job's argument, or `None` if the argument is valid or the job
-/// kind cannot be requested by a user.
-fn argument_error(kind: &Message, argument: &Message) -> Option<String> {
-    kind.to_string().parse::<JobKind>().ok()?.submission_rules()?.check(&argument.to_string()).err()
 }

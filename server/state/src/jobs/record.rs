@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Digest, JobId, NodeId, is_default, limits,
-    message::{Message, msg},
+    message::Message,
     record::{EtcdMember, JobKind, Node},
 };
 
@@ -66,7 +66,7 @@ pub struct Job {
     /// The job's category and input.
     #[serde(default, skip_serializing_if = "is_default")]
     pub input: JobInput,
-    /// A job of the same node that must have succeeded before this one begins.
+    /// The join step that must have succeeded before this one begins.
     #[serde(default, skip_serializing_if = "is_default")]
     pub after: Option<JobId>,
     /// The job's lifecycle state.
@@ -157,12 +157,6 @@ impl Job {
         }
     }
 
-    /// Returns the earliest time at which a failed job that the leader planned may be retried, in
-    /// Unix milliseconds.
-    pub fn retry_at_ms(&self) -> u64 {
-        self.finished_ms.saturating_add(crate::join::failure::backoff_ms(self.failures))
-    }
-
     fn cancel(&mut self, why: Message, now_ms: u64) {
         (self.state, self.finished_ms, self.evidence.message) = (JobState::Cancelled, now_ms, why);
     }
@@ -186,8 +180,6 @@ impl Node {
     /// Checks whether the job's dependency, if any, has succeeded. A user-requested job must also
     /// wait for all earlier user-requested jobs to end.
     pub fn is_unblocked(&self, job: &Job) -> bool {
-        // A dependency that is no longer recorded had succeeded; otherwise this job would have been
-        // cancelled with it.
         let before = job.after.as_ref().and_then(|id| self.job(id));
         let mut earlier = self.jobs.iter().take_while(|other| other.id != job.id);
         before.is_none_or(|before| before.state == JobState::Done)
@@ -200,30 +192,14 @@ impl Node {
         let is_meant = |job: &Job| job.is_open() && is_meant(job);
         self.jobs.retain(|job| job.is_order() || !is_meant(job));
         self.jobs.iter_mut().filter(|job| is_meant(job)).for_each(|job| job.cancel(why.clone(), now_ms));
-        self.tidy_jobs(now_ms);
+        self.tidy_jobs();
     }
 
-    /// Cancels jobs whose dependency did not succeed, and prunes the oldest finished jobs. Call
-    /// this after a job has ended.
-    pub(crate) fn tidy_jobs(&mut self, now_ms: u64) {
-        for at in 0..self.jobs.len() {
-            let before = self.jobs[at].after.as_ref().and_then(|id| self.job(id));
-            let lost = before.filter(|before| matches!(before.state, JobState::Failed | JobState::Cancelled));
-            if let Some(why) = lost.map(|lost| msg::job_dependency_failed(&lost.id))
-                && self.jobs[at].is_open()
-            {
-                self.jobs[at].cancel(why, now_ms);
-            }
-        }
+    /// Prunes the oldest finished jobs. Call this after a job has ended.
+    pub(crate) fn tidy_jobs(&mut self) {
         let ended = self.jobs.iter().filter(|job| !job.is_open());
-        // Only such a job records that its operation has stopped.
-        let may_stop_operation = |job: &Job| {
-            job.state == JobState::Failed
-                && matches!(job.kind, JobKind::RestartKubelet | JobKind::UpgradeAgent)
-                && self.jobs.iter().rfind(|it| it.kind == job.kind).is_some_and(|last| last.id == job.id)
-        };
-        let mut ended: Vec<_> = ended.map(|job| ((may_stop_operation(job), job.finished_ms), job.id.clone())).collect();
-        ended.sort_by_key(|(order, _)| *order);
+        let mut ended: Vec<_> = ended.map(|job| (job.finished_ms, job.id.clone())).collect();
+        ended.sort_by_key(|(finished_ms, _)| *finished_ms);
         ended.truncate(ended.len().saturating_sub(limits::ENDED_JOBS_KEPT));
         self.jobs.retain(|job| ended.iter().all(|(_, id)| *id != job.id));
     }

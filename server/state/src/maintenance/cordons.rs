@@ -19,7 +19,7 @@ impl State {
     }
 
     /// Returns since when a Node's cordon has been waiting to be checked, set or removed, if any is.
-    pub(crate) fn cordons_pending_since(&self, cluster: &Cluster) -> Option<u64> {
+    pub fn cordons_pending_since(&self, cluster: &Cluster) -> Option<u64> {
         let is_pending =
             |cycle: &&Cycle| cycle.step == Step::Uncordoning || (cycle.step == Step::Draining && cycle.sync_ms == 0);
         let cycles = self.nodes_of(&cluster.id).filter_map(|node| node.maintenance.cycle.as_ref()).filter(is_pending);

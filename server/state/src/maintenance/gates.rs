@@ -43,7 +43,7 @@ impl Cluster {
     /// Returns the effective options for a drain of `node`. In order of precedence, each option
     /// comes from the node's maintenance operation, the running rollout (if it updates the node),
     /// or the node's pool.
-    pub(super) fn drain_options(&self, node: &Node, cycle: &Cycle) -> DrainOptions {
+    pub fn drain_options(&self, node: &Node, cycle: &Cycle) -> DrainOptions {
         let rollout = self.maintenance.running().filter(|_| cycle.purpose == Purpose::Update);
         let fallbacks = rollout.map(|it| &it.options.drain).into_iter().chain(self.pool_of(node).map(|it| &it.drain));
         fallbacks.fold(cycle.drain.clone(), |options, fallback| options.or(fallback))
@@ -56,7 +56,7 @@ impl Cluster {
 
     /// Checks whether maintenance of `node` may start while kube-proxy or CoreDNS is not ready. It
     /// may if the node has no Pods left to evict, or if the add-on's failing Pod is on this node.
-    pub(super) fn ignores_addons(&self, node: &Node) -> bool {
+    pub fn ignores_addons(&self, node: &Node) -> bool {
         let name = node.label();
         let dns = self.health.conditions.get(&DnsReady);
         node.maintenance.cycle.is_some()
@@ -68,7 +68,7 @@ impl Cluster {
 impl ClusterMaintenance {
     /// Checks whether kube-proxy and CoreDNS were ready when the leader last checked them. A check
     /// counts only if it started after the rollout last changed these add-ons.
-    pub(super) fn has_seen_addons_ready(&self) -> bool {
+    pub fn has_seen_addons_ready(&self) -> bool {
         let changed_ms = if self.stage() == Some(Stage::Publish) { self.moved_ms } else { self.stage_ms() };
         self.gate.addons.as_ref().is_none_or(|it| it.is_of_rollout) && self.sync_started_ms >= changed_ms
     }
@@ -76,7 +76,7 @@ impl ClusterMaintenance {
 
 impl Node {
     /// Checks whether the node's last maintenance job failed, and may have stopped its components.
-    pub(super) fn has_failed_restart(&self) -> bool {
+    pub fn has_failed_restart(&self) -> bool {
         let last = self.jobs.iter().rfind(|job| job.is_maintenance());
         last.is_some_and(|job| job.state == JobState::Failed && job.kind.lock().is_some())
     }
@@ -99,13 +99,13 @@ impl Cycle {
 impl State {
     /// Checks whether the controller manager and the scheduler have renewed their Leases since the
     /// last control plane restart. Returns `false` while a restart is in progress.
-    pub(super) fn are_leases_renewed(&self, cluster: &Cluster) -> bool {
+    pub fn are_leases_renewed(&self, cluster: &Cluster) -> bool {
         cluster.maintenance.gate.leases.is_empty() && self.exclusive_job(&cluster.id).is_none()
     }
 
     /// Checks whether maintenance of `node` might fix an unhealthy control plane. If so, it starts
     /// without waiting for the cluster to become healthy.
-    pub(super) fn may_repair(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+    pub fn may_repair(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         if !node.is_control_plane() || self.exclusive_job(&cluster.id).is_some() {
             return false;
         }
@@ -120,23 +120,13 @@ impl State {
 
     /// Checks whether `node` is being drained, and its Pods may be evicted now. Every eviction passes
     /// this check, however its cycle has returned to the drain.
-    pub(super) fn may_evict(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
+    pub fn may_evict(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
         let own = &node.maintenance;
         own.cycle.as_ref().is_some_and(|cycle| {
             cycle.step == Step::Draining
                 && own.failure.is_none()
                 && self.blocker(node, Disruption::Evict, &[Override::Started], now_ms).is_none()
                 && (cycle.now || self.are_leases_renewed(cluster) || self.may_repair(cluster, node, now_ms))
-        })
-    }
-
-    /// Checks whether `node` must be included in the leader's next pass of draining, uncordoning
-    /// and health-checking Nodes.
-    pub(super) fn is_in_sync(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> bool {
-        node.maintenance.cycle.as_ref().is_some_and(|cycle| {
-            cycle.is_sync_due(now_ms) && (cycle.step != Step::Draining || self.may_evict(cluster, node, now_ms))
-                // Otherwise the Pods of the former pool could return.
-                && !(cycle.step == Step::Uncordoning && cluster.awaits_labels(node))
         })
     }
 
@@ -165,7 +155,7 @@ impl State {
         record.gate.restarted_ms = self.now_ms;
         record.gate.leases = [(ControllerManagerReady, None), (SchedulerReady, None)].into();
         // The restart explains the failed syncs, so their backoff would only delay the next node.
-        (record.failures, record.retry_at_ms) = (0, 0);
+        record.failures = 0;
         self.changes.push(Change::Cluster(cluster.id.clone()));
     }
 
@@ -176,6 +166,7 @@ impl State {
         let gate = &mut cluster.maintenance.gate;
         gate.dns_nodes =
             found.dns_nodes.iter().take(DNS_NODES_MAX).map(|it| limits::clip_to(it, limits::CLAIM_MAX)).collect();
+        gate.dns_wait = found.dns_wait.as_deref().map(|why| Message::from(limits::clip(why))).unwrap_or_default();
         gate.addons = found.addons.as_ref().map(|problem| AddonProblem {
             message: limits::clip(&problem.message),
             node: limits::clip_to(&problem.node, limits::CLAIM_MAX),

@@ -70,7 +70,7 @@ messages! {
     rollout_cancelled(target) = "the rollout of {target} was cancelled; each machine keeps its current version and configuration";
     rollout_replaced(target) = "the rollout of {target} was replaced by a new one";
     rollout_options_changed() = "the options of the running rollout were changed";
-    rollout_in_progress(target) = "the rollout of {target} is in progress: wait for it, or stop it with `muster cluster cancel`";
+    rollout_in_progress(target) = "the rollout of {target} is in progress: wait for it, or stop it with `muster operation cancel ID`";
     overwriting_drift() = ", discarding local changes";
     upgrade_started(from, to) = "upgrading Kubernetes from {from} to {to}";
     invalid_release_count(max) = "must list at most {max} versions";
@@ -109,13 +109,10 @@ messages! {
     automatic_patch(nodes) = "starting an automatic patch; machines: {nodes}";
     diskless_not_patched() = "it runs from memory: update its OS image, and reboot it";
     other_patch_pending(id) = "{id} is already patching it: wait for that, or run `muster operation cancel {id}`";
-    patch_awaits_rollout() = "the cluster's rollout must end first";
-    patch_awaits_canary(name) = "it and the rest of its group wait until the canary, {name}, is patched";
     patch_packages_invalid() = "its list of packages is invalid or too long";
     nothing_to_patch() = "has nothing to install";
     target_patched(reboot, summary) = "patched{reboot}: {summary}";
     and_rebooted() = " and rebooted";
-    canary_not_patched(name) = "the patch of its canary, {name}, did not complete";
     kernel_fell_back(kernel, running) =
         "the new kernel {kernel} did not boot, and the machine runs {running}: its console shows why";
     uncordoned() = "uncordoned";

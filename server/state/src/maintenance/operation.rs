@@ -15,7 +15,8 @@ use crate::{
 };
 
 impl record::Rollout {
-    pub(crate) fn kind(&self) -> Kind {
+    /// Returns the kind of the operation that the rollout belongs to.
+    pub fn kind(&self) -> Kind {
         if self.rotation.is_some() {
             Kind::CaRotation
         } else if self.releases.is_empty() {
@@ -73,6 +74,27 @@ impl Work for Rollout {
         }
         let cluster = operation.cluster.clone();
         ControlMaintenance { cluster, action: MaintenanceAction::CancelRollout }.apply(state, context)
+    }
+}
+
+/// The rollouts of a CA rotation, and the waits for a user between them.
+pub(crate) struct Rotation;
+
+impl Work for Rotation {
+    fn outcome(&self, state: &State, cluster: &Cluster) -> Option<Outcome> {
+        let rollout = cluster.maintenance.rollout.as_ref().filter(|rollout| rollout.ended_ms != 0)?;
+        if rollout.cancelled || rollout.rotation.as_ref().is_some_and(|options| options.until.is_final()) {
+            return Rollout.outcome(state, cluster);
+        }
+        cluster.rotation_pass().is_none().then(|| Outcome::Failed(msg::target_withdrawn()))
+    }
+
+    fn cancel(&self, state: &mut State, operation: &Operation, context: Context) -> Result<(), Refusal> {
+        if state.cluster(&operation.cluster)?.rolling_rotation().is_some() {
+            return Rollout.cancel(state, operation, context);
+        }
+        state.record_maintenance_progress(&operation.cluster);
+        Ok(())
     }
 }
 

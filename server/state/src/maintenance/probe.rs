@@ -46,9 +46,9 @@ pub struct ProbePod {
 impl Cycle {
     /// Returns the [`ProbePod::id`] of the Pod that this step needs, if it needs one.
     fn probe_id(&self) -> Option<u64> {
-        let is_patch = self.purpose == Purpose::Patch;
-        let is_verified_later = is_patch || self.boot_id.is_some();
-        match (self.probe.as_ref().filter(|_| is_patch || self.purpose == Purpose::Update)?, self.step) {
+        let is_step = matches!(self.purpose, Purpose::Operation(_));
+        let is_verified_later = is_step || self.boot_id.is_some();
+        match (self.probe.as_ref().filter(|_| is_step || self.purpose == Purpose::Update)?, self.step) {
             (Probe::Pending | Probe::Passed, Step::Drained) => Some(self.began_ms),
             (Probe::Passed, Step::Working) if !is_verified_later => Some(self.began_ms),
             (Probe::Passed, Step::Verifying) if is_verified_later => Some(self.step_ms),
@@ -62,7 +62,7 @@ impl Cycle {
     }
 
     /// Returns the selector of the probe Pod that the node's health gates wait for, if there is one.
-    pub(super) fn probe_selector(&self) -> Option<PodSelector> {
+    pub fn probe_selector(&self) -> Option<PodSelector> {
         let selector = format!("{PROBE_LABEL}={}", self.probe_id()?).try_into().ok()?;
         Some(PodSelector { namespace: PROBE_NAMESPACE.to_owned(), selector })
     }
@@ -77,7 +77,7 @@ impl Node {
 impl State {
     /// Makes the update or patch that has just begun on node `id` wait for a probe, unless its pool has turned
     /// the gate off, or already has an updated node.
-    pub(super) fn begin_probe(&mut self, id: &NodeId) {
+    pub(crate) fn begin_probe(&mut self, id: &NodeId) {
         let Some(node) = self.nodes.get(id) else { return };
         let Some(cluster) = node.placement().and_then(|place| self.clusters.get(&place.cluster)) else { return };
         let Some(pool) = cluster.pool_of(node) else { return };

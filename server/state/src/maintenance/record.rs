@@ -17,7 +17,12 @@ use strum::Display;
 
 use crate::ca_rotation::record::{RotationOptions, RotationPass};
 use crate::record::JobKind;
-use crate::{NodeId, NodeName, PauseReason, disruption::Override, message::Message};
+use crate::{
+    NodeId, NodeName, PauseReason,
+    disruption::Override,
+    message::Message,
+    operation::{Kind, steps::CycleWork},
+};
 
 /// The maintenance state of one cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,8 +51,8 @@ pub struct ClusterMaintenance {
     pub problem: Message,
     /// The number of consecutive failures to inspect the cluster or drain Nodes.
     pub failures: u32,
-    /// The earliest time at which the leader may again inspect the cluster or drain Nodes.
-    pub retry_at_ms: u64,
+    /// When the last of these failures was recorded.
+    pub failed_ms: u64,
     /// When the cluster's maintenance last made progress, in Unix milliseconds. User actions count
     /// as progress.
     pub moved_ms: u64,
@@ -105,9 +110,12 @@ pub struct ClusterGate {
     pub lease_error: Message,
     /// The problem with an add-on that the leader's last check found, if any.
     pub addons: Option<AddonProblem>,
-    /// During a CA rotation, the names of the Nodes that run a DNS replica.
+    /// While kubelets restart without a drain, the names of the Nodes that run a DNS replica.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dns_nodes: Vec<String>,
+    /// What those restarts wait for until the replicas are spread. Empty if nothing.
+    #[serde(default, skip_serializing_if = "crate::is_default")]
+    pub dns_wait: Message,
 }
 
 impl ClusterMaintenance {
@@ -258,7 +266,7 @@ impl Rollout {
 
     /// Checks whether the rollout replaces the cluster's keys without an overlap. The control planes are then
     /// unhealthy until most of them have the new keys.
-    pub(crate) const fn expects_outage(&self) -> bool {
+    pub const fn expects_outage(&self) -> bool {
         matches!(self.rotation, Some(RotationOptions { until: RotationPass::Replace, .. }))
     }
 
@@ -406,8 +414,9 @@ pub enum Purpose {
     Drain,
     /// The machine's removal from its cluster.
     Remove,
-    /// The installation of OS updates, and a reboot if they need one.
-    Patch,
+    /// The last step of an operation of this kind, such as a patch.
+    #[strum(to_string = "{0}")]
+    Operation(Kind),
     /// The health gates of a node that is Ready again after a power cut, a reinstall or a replacement.
     Return,
 }
@@ -463,9 +472,9 @@ pub struct Cycle {
     /// The result of the probe before the update. `None` unless the node is its pool's canary.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub probe: Option<super::probe::Probe>,
-    /// The progress of the patch for which the cycle began, if it did.
+    /// The progress of the operation's step for which the cycle began, if it did.
     #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub patch: Option<Box<super::patch::PatchProgress>>,
+    pub work: Option<Box<CycleWork>>,
     /// The pool that the machine has left in this cycle. It uses that pool's budget while the cycle is active.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub former_pool: Option<String>,
@@ -531,7 +540,7 @@ impl Cycle {
             healthy_ms: None,
             still_cordoned: false,
             probe: None,
-            patch: None,
+            work: None,
             former_pool: None,
         }
     }

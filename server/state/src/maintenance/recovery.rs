@@ -1,21 +1,18 @@
-//! Decides when a control plane that is down is repaired or rebooted. Both need only its agent, and
+//! Decides whether a control plane that is down may be repaired or rebooted. Both need only its agent, and
 //! use no disruption budget.
 
 use muster_cluster::configuration::difference::Component;
 
-use super::{
-    Recovery, SLOW_MS,
-    record::{Cycle, MaintenanceRequest, Purpose, Step},
-};
+use super::record::{Cycle, MaintenanceRequest, Purpose, Step};
 use crate::{
     State,
-    disruption::{Override, control_planes::why_unable},
+    disruption::Override,
     message::{Message, msg},
     record::{Cluster, JobKind, Node},
 };
 
 /// The overrides of the disruption policy for a repair.
-pub(super) const REPAIR_OVERRIDES: &[Override] = &[Override::Repair, Override::Recovery];
+pub const REPAIR_OVERRIDES: &[Override] = &[Override::Repair, Override::Recovery];
 
 impl Node {
     /// Returns the static Pods that a joined control plane reports as stopped.
@@ -74,35 +71,17 @@ impl State {
     }
 
     /// Returns the request to reboot `node` without a drain, for as long as no drain is possible.
-    pub(super) fn undrained_reboot_request<'a>(
-        &self,
-        cluster: &Cluster,
-        node: &'a Node,
-    ) -> Option<&'a MaintenanceRequest> {
+    pub fn undrained_reboot_request<'a>(&self, cluster: &Cluster, node: &'a Node) -> Option<&'a MaintenanceRequest> {
         let own = &node.maintenance;
         let request = own.request.as_ref().filter(|it| it.skips_drain)?;
         (own.cycle.as_ref().is_none_or(Cycle::yields_to_reboot) && self.cannot_be_drained(cluster, node))
             .then_some(request)
     }
-
-    /// Returns the repair or reboot that `node` needs.
-    pub(super) fn recovery(&self, cluster: &Cluster, node: &Node, now_ms: u64) -> Option<Recovery> {
-        let (job, overrides, must_wait) = if let Some(request) = self.undrained_reboot_request(cluster, node) {
-            (JobKind::Reboot, request.repair_overrides(), self.why_etcd_must_run(cluster, node, request).is_some())
-        } else {
-            let rollout = cluster.maintenance.running().filter(|_| cluster.is_repair_due(node))?;
-            // For a few seconds after a restart, reports still show its downtime.
-            let is_settled = now_ms.saturating_sub(cluster.maintenance.gate.restarted_ms) >= SLOW_MS
-                || self.control_planes(&cluster.id).any(|it| it.has_done(rollout, JobKind::RepairControlPlane));
-            (JobKind::RepairControlPlane, REPAIR_OVERRIDES, !is_settled)
-        };
-        Some(Recovery { job, overrides, must_wait: must_wait || why_unable(node, job).is_some() })
-    }
 }
 
 impl Cluster {
     /// Checks whether the running rollout discards local changes, and has yet to repair `node`.
-    pub(super) fn is_repair_due(&self, node: &Node) -> bool {
+    pub fn is_repair_due(&self, node: &Node) -> bool {
         self.maintenance.running().is_some_and(|rollout| {
             rollout.options.overwrite_drift
                 && node.may_need_repair(self)
@@ -113,7 +92,7 @@ impl Cluster {
 
 impl MaintenanceRequest {
     /// Returns the overrides of the disruption policy for a reboot without a drain.
-    pub(super) const fn repair_overrides(&self) -> &'static [Override] {
+    pub const fn repair_overrides(&self) -> &'static [Override] {
         if self.now { &[Override::Repair, Override::Recovery, Override::Now] } else { REPAIR_OVERRIDES }
     }
 }

@@ -24,9 +24,6 @@ const BLOCKING_PODS_LISTED_MAX: usize = 5 * muster_cluster::maintenance::drain::
 /// The maximum number of unfinished maintenance operations that a cluster keeps for its removed
 /// nodes.
 const LEFT_CYCLES_MAX: usize = 1_000;
-/// The retry backoff after a failed cluster inspection or drain, in milliseconds: `(increase per
-/// failure, maximum)`.
-const BACKOFF_MS: (u64, u64) = (1_000, 30_000);
 
 impl State {
     /// Records the result of a node's upgrade or reboot job.
@@ -51,13 +48,14 @@ impl State {
             return self.note_removal_job(job);
         }
         let after_reboot = node.step_after_reboot();
+        let is_of_operation = node.has_step_cycle_for(job.kind);
         if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.step == Step::Working) {
             if job.kind == JobKind::Reboot {
                 cycle.enter(after_reboot, now_ms);
             } else if job.kind == JobKind::UpdateKubelet {
                 cycle.leave(now_ms);
-            } else if job.kind == JobKind::Patch {
-                cycle.note_patch(&job.evidence.message, patch, now_ms);
+            } else if is_of_operation {
+                cycle.note_step_job(&job.evidence.message, patch, now_ms);
             }
         }
         let release = cluster.maintenance.rollout.as_ref().and_then(|rollout| rollout.release());
@@ -68,7 +66,7 @@ impl State {
             (cluster.drift.settings.changed_ms, cluster.drift.upgraded_ms) = (now_ms, now_ms);
         }
         if let Some(upgrade) =
-            cluster.maintenance.running_mut().filter(|_| !matches!(job.kind, JobKind::Reboot | JobKind::Patch))
+            cluster.maintenance.running_mut().filter(|_| job.kind != JobKind::Reboot && !is_of_operation)
         {
             node.note_done(upgrade.run, job.kind);
             if job.kind == JobKind::UpgradeEtcd {
@@ -129,7 +127,7 @@ impl State {
             cycle.enter(if is_worker { Step::Draining } else { Step::Working }, self.now_ms);
             cycle.boot_id = None;
             // The job `patch` checks whether the cause of a failed boot is gone.
-            cycle.patch.iter_mut().for_each(|patch| (patch.installed, patch.reboot_to) = (None, None));
+            cycle.work.iter_mut().for_each(|work| (work.summary, work.reboot_to) = (None, None));
         } else if let Some(cycle) = node.maintenance.cycle.as_mut().filter(|cycle| cycle.step == Step::Draining) {
             // The drain has timed out, and gets its full time again.
             cycle.enter(Step::Draining, self.now_ms);
@@ -148,12 +146,11 @@ impl State {
         self.changes.push(Change::Cluster(id.clone()));
     }
 
-    /// Records whether a cluster inspection or a node sync failed, and sets the backoff before the
-    /// next one.
+    /// Records whether a cluster inspection or a node sync failed.
     pub(crate) fn note_attempt(&mut self, id: &ClusterId, problem: Option<Message>) {
         let Some(record) = self.clusters.get_mut(id).map(|cluster| &mut cluster.maintenance) else { return };
         record.failures = if problem.is_none() { 0 } else { record.failures.saturating_add(1) };
-        record.retry_at_ms = self.now_ms + (BACKOFF_MS.0 * u64::from(record.failures)).min(BACKOFF_MS.1);
+        record.failed_ms = if problem.is_none() { 0 } else { self.now_ms };
         record.problem = problem.unwrap_or_default();
         self.changes.push(Change::Cluster(id.clone()));
     }
@@ -344,6 +341,11 @@ impl State {
 }
 
 impl Node {
+    /// Checks whether a job of this kind belongs to the node's cycle for an operation's step.
+    pub(super) fn has_step_cycle_for(&self, kind: JobKind) -> bool {
+        self.maintenance.cycle.as_ref().and_then(|cycle| cycle.work.as_ref()).is_some_and(|work| work.job == kind)
+    }
+
     fn note_done(&mut self, run: u64, kind: JobKind) {
         let own = &mut self.maintenance;
         if std::mem::replace(&mut own.run, run) != run {
@@ -388,7 +390,7 @@ impl Node {
             cycle.drain = options;
         }
         let must_finish =
-            matches!(purpose, Purpose::Reboot | Purpose::Patch) && cycle.is_at_work() && own.failure.is_none();
+            matches!(purpose, Purpose::Reboot | Purpose::Operation(_)) && cycle.is_at_work() && own.failure.is_none();
         // A cordon without a hold only waits for the queued work.
         if (cycle.purpose == purpose && !must_finish) || (cycle.step == Step::Held && cycle.hold.is_none()) {
             self.stop_cycle(msg::cancelled(), now_ms);

@@ -1,37 +1,52 @@
-//! Finds the job that a node needs outside the rollout.
+//! The jobs that Muster schedules by itself on joined nodes. The planner decides when they start.
 
-use super::{
-    Task,
-    passes::{CA_REPAIR, IMAGE_IMPORT, KUBELET_REPAIR, Nodes, PATCH_DOWNLOAD, Pass, RENEWAL},
-};
+use muster_cluster::JobArgument;
+
+use super::commands::advance_maintenance::require;
 use crate::{
-    State,
-    disruption::Override,
-    record::{Cluster, Node},
+    NodeId, Refusal, State,
+    disruption::{Override, control_planes::why_unable},
+    record::{Job, JobInput, JobKind, Node},
 };
+
+/// A job that a node needs, and that is safe as far as its feature is concerned.
+#[derive(Clone, Debug, Default)]
+pub struct TaskNeed<'a> {
+    /// The job's argument.
+    pub argument: JobArgument,
+    /// Its overrides of the disruption policy.
+    pub overrides: Vec<Override>,
+    /// The last attempt, if the need has outlasted it.
+    pub previous: Option<&'a Job>,
+}
 
 impl State {
-    /// Checks whether any node has a task that no operation asks for. It is cheap for idle workers.
-    pub(super) fn has_task(&self, cluster: &Cluster, now_ms: u64) -> bool {
-        let is_due = |node: &Node| {
-            self.is_kubelet_repair_due(node, now_ms)
-                || self.is_import_due(node, now_ms)
-                || self.missed_keys_job(node, now_ms).is_some()
+    /// Returns the node's need for a task of this kind, unless it has none or already has that job.
+    pub fn task_need<'a>(&self, node: &'a Node, kind: JobKind, now_ms: u64) -> Option<TaskNeed<'a>> {
+        let cluster = self.clusters.get(&node.placement()?.cluster)?;
+        #[expect(clippy::wildcard_enum_match_arm, reason = "no other kind is a task")]
+        let need = match kind {
+            JobKind::RenewCertificates => self.renewal_need(node, now_ms),
+            JobKind::UpdateControlPlanePki | JobKind::UpdateKubeletPki => self.missed_keys_need(cluster, node, kind),
+            JobKind::ReissueKubeletCertificate => self.kubelet_repair_need(cluster, node),
+            JobKind::ReconcileControlPlane => Self::ca_repair_need(cluster, node),
+            JobKind::ImportImages => self.import_need(cluster, node),
+            _ => None,
         };
-        self.control_planes(&cluster.id).any(|node| self.task(node, now_ms).is_some())
-            || self.nodes_of(&cluster.id).any(is_due)
+        need.filter(|_| why_unable(node, kind).is_none() && node.open_jobs().all(|job| job.kind != kind))
     }
 
-    /// Returns the most urgent job that `node` needs outside the rollout, and that has no backoff to wait for.
-    pub(super) fn task(&self, node: &Node, now_ms: u64) -> Option<Task> {
-        let due = |pass, overrides, deadline_ms| Task { pass, overrides, deadline_ms };
-        let catch_up = |kind| due(Pass::new(Nodes::All, kind), vec![Override::Repair], 0);
-        let renewal = node.is_control_plane().then(|| self.renewal_deadline_ms(node, now_ms)).flatten();
-        (renewal.map(|deadline_ms| due(RENEWAL, self.renewal_overrides(node, now_ms), deadline_ms)))
-            .or_else(|| self.missed_keys_job(node, now_ms).map(catch_up))
-            .or_else(|| self.is_kubelet_repair_due(node, now_ms).then(|| due(KUBELET_REPAIR, Vec::new(), 0)))
-            .or_else(|| self.is_ca_repair_due(node, now_ms).then(|| due(CA_REPAIR, Vec::new(), u64::MAX)))
-            .or_else(|| self.is_import_due(node, now_ms).then(|| due(IMAGE_IMPORT, Vec::new(), u64::MAX)))
-            .or_else(|| self.is_patch_download_due(node).then(|| due(PATCH_DOWNLOAD, Vec::new(), u64::MAX)))
+    /// Gives a node a task that it needs.
+    pub(crate) fn start_task(&mut self, id: &NodeId, kind: JobKind, failures: u32) -> Result<(), Refusal> {
+        let Some(TaskNeed { argument, overrides, .. }) = self.task_need(self.node(id)?, kind, self.now_ms) else {
+            return require(false);
+        };
+        if kind == JobKind::RenewCertificates {
+            return self.start_renewal(id, &[]).map(drop);
+        }
+        let permit = self.permit(id, kind, &overrides)?;
+        self.add_job(permit, |job| Job { input: JobInput::Task(argument), failures, ..job });
+        self.refresh_if_exclusive(kind, id);
+        Ok(())
     }
 }

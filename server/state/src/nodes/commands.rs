@@ -223,7 +223,7 @@ impl RemoveNode {
         state.require_stop_for_restore(&self.node);
         state.give_up_place(&self.node);
         remove(state, &self.node, reason);
-        member.into_iter().for_each(|node| state.keep_for_undo(node));
+        member.into_iter().for_each(|node| state.keep_forgotten(node));
         Ok(())
     }
 }

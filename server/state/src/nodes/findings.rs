@@ -15,7 +15,7 @@ use crate::{
 
 impl Cluster {
     /// Returns the cluster file's `ignorePreflightErrors` for `node`.
-    pub(crate) fn ignored_checks(&self, node: &Node) -> BTreeSet<&str> {
+    pub fn ignored_checks(&self, node: &Node) -> BTreeSet<&str> {
         let fields = &self.spec.kubeadm;
         let sections = node.is_control_plane().then_some(&fields.init).into_iter().chain([&fields.join]);
         let ignored = sections.filter_map(|it| it["nodeRegistration"]["ignorePreflightErrors"].as_array()).flatten();

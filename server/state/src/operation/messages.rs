@@ -22,8 +22,10 @@ messages! {
     agent_not_older(version) = "its agent is not older than {version}, and agents are never downgraded";
     agent_release_missing(version) = "agent {version} is not uploaded for its architecture";
     agent_release_needed(version, id) = "agent {version} is needed by {id}: wait until it ends, or cancel it";
-    agent_canary_pending(name) = "waiting for the canary {name}";
-    agent_canary_lost(name) = "the canary {name} has left the cluster: repeat the command";
+    canary_pending(name) = "waiting for the canary {name}";
+    canary_failed(name) = "the work on its canary, {name}, did not complete";
+    dns_not_spread(why) = "its kubelet restarts once DNS runs on another Node too: {why}";
+    dns_not_observed() = "checking where the DNS replicas run";
     target_drained() = "drained";
     target_rebooted() = "rebooted";
     target_rebooted_cordoned() = "rebooted, and stays cordoned";

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use muster_cluster::maintenance::{drain::DrainOptions, upgrade};
 use serde::{Deserialize, Serialize};
 
 use super::Kind;
-use crate::{ClusterId, NodeId, is_default, message::Message};
+use crate::{ClusterId, NodeId, is_default, message::Message, record::JobKind};
 
 /// Long-running work on a cluster or on some of its nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,19 +28,63 @@ pub struct Operation {
     pub ended_ms: u64,
     /// The outcome, or `None` while the operation is open. It never changes once it is set.
     pub outcome: Option<Outcome>,
-    /// The record of a patch, while it is open.
+    /// The groups of the targets that have steps, while the operation is open.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub patch: Option<Box<crate::maintenance::patch::Patch>>,
-    /// The record of an upgrade of agents, while it is open.
+    pub groups: Vec<Group>,
+    /// The options of the drains of its steps, which override those of the pools.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub agent_upgrade: Option<Box<super::agent_upgrade::AgentUpgrade>>,
+    pub drain: DrainOptions,
+    /// Whether its steps keep to the maintenance windows, and leave drained nodes alone, because no user has asked for them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_automatic: bool,
     /// The unfinished work on machines by node name, for the kinds that use BMCs.
     #[serde(default, skip_serializing_if = "is_default")]
     pub machines: BTreeMap<crate::NodeName, crate::power::record::MachineWork>,
 }
 
+/// Targets whose jobs have the same input, so that one of them can be the canary of the others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Group {
+    /// The input. Empty if the jobs take none.
+    pub input: upgrade::Target,
+    /// The node whose job has completed the input for the others, as by resolving package versions.
+    pub resolved_by: Option<NodeId>,
+}
+
+/// One step of an operation on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum OperationStep {
+    /// A job on a node that keeps its Pods.
+    Job(JobKind),
+    /// A maintenance cycle that drains the node for this job. No other step can follow it.
+    Cycle(JobKind),
+}
+
+impl OperationStep {
+    /// Returns the kind of job that the step runs.
+    pub const fn job(self) -> JobKind {
+        let (Self::Job(kind) | Self::Cycle(kind)) = self;
+        kind
+    }
+}
+
+/// How far a target's current step is.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StepProgress {
+    /// The step has not begun.
+    #[default]
+    Queued,
+    /// The node has been given the job, or its cycle has begun.
+    Started,
+    /// The job has failed with this error, and runs again when a user retries it.
+    Failed(Message),
+    /// The last step's job has succeeded with this summary.
+    Done(Message),
+}
+
 /// One node of an operation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Target {
     /// The node's name, which outlasts its record.
@@ -49,6 +94,15 @@ pub struct Target {
     /// Whether a user has requested the work for this node with `--now`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_urgent: bool,
+    /// The node's index in [`Operation::groups`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub group: usize,
+    /// The steps that are left, starting with the current one. The last one stays until the operation ends.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub steps: Vec<OperationStep>,
+    /// How far the current step is.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub progress: StepProgress,
     /// The outcome for this node, or `None` while it is pending.
     #[serde(default, skip_serializing_if = "is_default")]
     pub outcome: Option<Outcome>,
@@ -65,6 +119,13 @@ pub enum Outcome {
     Cancelled(Message),
     /// Muster's own data was restored or rolled back, so the result is unknown.
     Aborted(Message),
+}
+
+impl Target {
+    /// Returns the current step, if the operation has steps.
+    pub fn step(&self) -> Option<OperationStep> {
+        self.steps.first().copied()
+    }
 }
 
 impl Outcome {

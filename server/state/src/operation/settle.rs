@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use muster_cluster::maintenance::drain::DrainOptions;
 use strum::VariantArray as _;
 
 use super::Kind;
 use crate::{
     Change, ClusterId, NodeId, Request, State, limits,
     message::{Message, msg},
-    record::{Node, Operation, Outcome, Target},
+    record::{Node, Operation, Outcome, StepProgress, Target},
 };
 
 impl State {
@@ -64,14 +65,16 @@ impl State {
                 created_ms,
                 ended_ms: 0,
                 outcome: None,
-                patch: None,
-                agent_upgrade: None,
+                groups: Vec::new(),
+                drain: DrainOptions::default(),
+                is_automatic: false,
                 machines: BTreeMap::new(),
             });
         }
         for id in nodes {
             let name = self.nodes.get(&id).map_or_else(|| id.to_string(), Node::label);
-            all[at].targets.insert(id, Target { name, since_ms: self.now_ms, is_urgent: false, outcome: None });
+            let steps = kind.steps().to_vec();
+            all[at].targets.insert(id, Target { name, since_ms: self.now_ms, steps, ..Target::default() });
         }
         numbers.insert(all[at].number);
         numbers
@@ -122,14 +125,13 @@ impl State {
                 Some(node) => work.target_outcome(self, cluster, node, target).map(|it| (node.label(), it))?,
                 None => (target.name.clone(), Outcome::Failed(msg::target_gone())),
             };
-            Some((id.clone(), Target { name, outcome: Some(outcome), ..*target }))
+            Some((id.clone(), Target { name, outcome: Some(outcome), ..target.clone() }))
         };
         let ended: Vec<(NodeId, Target)> = targets.into_iter().filter_map(end).collect();
         let (outcome, may_end) = (work.outcome(self, cluster), only.is_none() || !ended.is_empty());
         let operation = self.operations.get_mut(id)?.get_mut(at)?;
         operation.targets.extend(ended);
-        let outcome = outcome.or_else(|| may_end.then(|| outcome_of_targets(operation)).flatten());
-        let outcome = outcome.or_else(|| operation.canary_failure())?;
+        let outcome = outcome.or_else(|| may_end.then(|| outcome_of_targets(operation)).flatten())?;
         self.end_operations(id, |it| it.number == number, &outcome);
         Some(())
     }
@@ -147,10 +149,15 @@ impl State {
     pub(crate) fn end_operations(&mut self, cluster: &ClusterId, ends: impl Fn(&Operation) -> bool, outcome: &Outcome) {
         let Some(all) = self.operations.get_mut(cluster) else { return };
         for operation in all.iter_mut().filter(|it| it.is_open() && ends(it)) {
-            operation.targets.values_mut().for_each(|it| _ = it.outcome.get_or_insert_with(|| outcome.clone()));
-            (operation.outcome, operation.ended_ms, operation.patch) = (Some(outcome.clone()), self.now_ms, None);
+            for target in operation.targets.values_mut() {
+                target.outcome.get_or_insert_with(|| outcome.clone());
+                target.steps = Vec::new();
+                target.progress = StepProgress::default();
+            }
+            operation.outcome = Some(outcome.clone());
+            operation.ended_ms = self.now_ms;
+            operation.groups = Vec::new();
             operation.machines.clear();
-            operation.agent_upgrade = None;
         }
         evict(all);
     }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ACTION_TTL_MS, Position, PowerMove, Progress,
+    ACTION_TTL_MS, Evidence, Position, PowerMove,
     operation::success,
     provision::CLAIM_WINDOW_MS,
     record::{Claim, Fence, InFlight, PowerState, Step},
@@ -54,10 +54,6 @@ pub struct AdvancePower {
 }
 
 impl AdvancePower {
-    pub(super) fn planned(cluster: &ClusterId, name: &NodeName, position: Option<Position>, action: PowerMove) -> Self {
-        Self { cluster: cluster.clone(), name: name.clone(), position, event: PowerEvent::Planned(action) }
-    }
-
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<(), Refusal> {
         require(self.is_allowed(state, context.now_ms)?)?;
         let Self { cluster, name, event, .. } = &self;
@@ -91,9 +87,11 @@ impl AdvancePower {
             PowerEvent::Planned(action) if self.position.is_none() => {
                 state.record_move(cluster, &self.name, now_ms).as_ref() == Some(action)
             }
-            PowerEvent::Planned(action) => {
-                task.is_some_and(|task| matches!(state.progress(task, now_ms), Progress::Due(due) if due == *action))
-            }
+            // Giving up is safe, unless the result of a request to the BMC is still to be read.
+            PowerEvent::Planned(PowerMove::Fail(_)) if task.is_some_and(|task| !task.work.is_sent) => true,
+            PowerEvent::Planned(action) => task.is_some_and(
+                |task| matches!(state.step_evidence(task, now_ms), Evidence::Allows(safe) if safe == *action),
+            ),
             PowerEvent::Send => {
                 task.is_some_and(|it| state.needs_bmc(it, now_ms) && state.bmc_blocker(it, now_ms).is_none())
             }
@@ -218,7 +216,6 @@ impl AdvancePower {
             name: Some(name.clone()),
             replace: false,
             alongside: false,
-            undo: false,
             force: false,
             workers_only: false,
             ignores_other_clusters: false,

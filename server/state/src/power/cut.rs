@@ -52,7 +52,7 @@ impl Outage {
 
 impl State {
     /// Checks whether a power cut waits to learn how many of its pool's nodes are unavailable.
-    pub(crate) fn awaits_power_cut(&self, cluster: &Cluster) -> bool {
+    pub fn awaits_power_cut(&self, cluster: &Cluster) -> bool {
         let is_worker = |node: &Node| node.has_joined() && !node.is_control_plane();
         self.power_tasks(cluster)
             .any(|task| task.is_pending_cut() && self.node_named(&cluster.id, task.name).is_some_and(is_worker))

@@ -15,7 +15,7 @@ use crate::{
 
 impl Place {
     /// Returns the maintenance domain of the node that held the place.
-    pub(crate) fn domain(&self) -> Domain<'_> {
+    pub fn domain(&self) -> Domain<'_> {
         self.domain.as_deref().map_or(Domain::Unknown(&self.former), Domain::Label)
     }
 }

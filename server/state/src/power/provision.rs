@@ -3,42 +3,20 @@
 //! Any host on the boot network can report a row's identifiers, so a claimant is approved without a user
 //! only if an administrator has waived the approval, and only while it is the row's sole claimant.
 
-use super::{
-    BOOT_TIMEOUT_MS, PowerMove, Progress, Task,
-    record::{Provision, Step},
-};
+use super::{Evidence, PowerMove, Task, record::Provision};
 use crate::{
     NodeName, Phase, State,
     command::WipeDisk,
     message::{Message, msg},
-    record::{Cluster, Node, Outcome},
+    record::{Cluster, Node},
 };
 
 /// How long after its power-on a machine can be approved without a user, in milliseconds. Large servers test
 /// their memory for 10 minutes.
 pub(super) const CLAIM_WINDOW_MS: u64 = 15 * 60_000;
 
-pub(super) fn is_queued(task: &Task<'_>) -> bool {
-    matches!(task.step(), Some(Step::AwaitSlot | Step::AwaitTurn))
-}
-
-fn fail(why: Message) -> Progress {
-    Progress::Due(PowerMove::Fail(why))
-}
-
-/// A failed machine keeps its place, so that a fault of the boot network does not power on the whole site.
-pub(super) fn slot_progress(Task { operation, work, .. }: Task<'_>) -> Progress {
-    let size = work.provision.as_ref().map_or(1, |it| it.batch_size as usize);
-    let failed = operation.targets.values().filter(|it| matches!(it.outcome, Some(Outcome::Failed(_)))).count();
-    let steps = operation.machines.values().filter_map(|other| other.steps.first());
-    let booting = steps.filter(|step| !matches!(step, Step::AwaitSlot | Step::AwaitReady)).count();
-    if failed >= size {
-        fail(msg::batch_has_failed())
-    } else if failed + booting < size {
-        Progress::Due(PowerMove::Complete)
-    } else {
-        Progress::Waiting(msg::batch_is_full(&size))
-    }
+fn fail(why: Message) -> Evidence {
+    Evidence::Allows(PowerMove::Fail(why))
 }
 
 impl State {
@@ -53,47 +31,49 @@ impl State {
         self.pending_machines().filter(claims).collect()
     }
 
-    pub(super) fn removal_progress(&self, task: Task<'_>) -> Progress {
+    pub(super) fn removal_evidence(&self, task: Task<'_>) -> Evidence {
         let former = task.work.provision.as_ref().and_then(|it| it.former.as_ref());
         match former.and_then(|id| self.nodes.get(id)) {
             Some(node) if node.maintenance.removal.is_none() => fail(msg::removal_cancelled()),
-            Some(node) => Progress::Waiting(match &node.maintenance.failure {
+            Some(node) => Evidence::Waiting(match &node.maintenance.failure {
                 Some(why) => msg::detail(&msg::node_is_being_removed(), why),
-                None => self.removal_wait(node).unwrap_or_else(msg::node_is_being_removed),
+                None => self
+                    .removal_move(node, self.now_ms)
+                    .and_then(Result::err)
+                    .unwrap_or_else(msg::node_is_being_removed),
             }),
             // A record that was only forgotten belongs to a machine that still runs, and may be an etcd member.
             None if former.and_then(|id| self.removed_nodes.get(id)).is_none_or(|it| it.record.is_some()) => {
                 fail(msg::target_gone())
             }
-            None => Progress::Due(PowerMove::Complete),
+            None => Evidence::Allows(PowerMove::Complete),
         }
     }
 
-    pub(super) fn enrolment_progress(&self, task: Task<'_>, now_ms: u64) -> Progress {
+    pub(super) fn enrolment_evidence(&self, task: Task<'_>, now_ms: u64) -> Evidence {
         let Task { cluster, name, work, .. } = task;
         let Some(Provision { trusts_boot_network, off_ms, former, .. }) = &work.provision else {
-            return Progress::Due(PowerMove::Complete);
+            return Evidence::Allows(PowerMove::Complete);
         };
         if self.node_named(&cluster.id, name).is_some() {
-            return Progress::Due(PowerMove::Complete);
+            return Evidence::Allows(PowerMove::Complete);
         }
         let is_trusted = *trusts_boot_network && now_ms < off_ms + CLAIM_WINDOW_MS;
         match self.claimants(cluster, name)[..] {
-            [] if now_ms >= off_ms + BOOT_TIMEOUT_MS => fail(msg::machine_did_not_enrol()),
-            [] => Progress::Waiting(msg::machine_is_booting()),
+            [] => Evidence::Waiting(msg::machine_is_booting()),
             [only] if former.is_some() && !only.facts.runs_from_memory => fail(msg::reinstall_booted_from_disk()),
             [only] if is_trusted && only.created_ms < *off_ms => fail(msg::claimant_before_power_on(&only.id)),
-            [only] if is_trusted => Progress::Due(PowerMove::Approve(only.id.clone())),
+            [only] if is_trusted => Evidence::Allows(PowerMove::Approve(only.id.clone())),
             [first, second, ..] if *trusts_boot_network => fail(msg::row_has_two_claimants(&first.id, &second.id)),
-            _ => Progress::Due(PowerMove::Complete),
+            _ => Evidence::Allows(PowerMove::Complete),
         }
     }
 
-    pub(super) fn join_progress(&self, task: Task<'_>) -> Progress {
+    pub(super) fn join_evidence(&self, task: Task<'_>) -> Evidence {
         let Task { cluster, name, work, .. } = task;
         let Some(node) = self.node_named(&cluster.id, name) else {
             let pool = work.provision.as_ref().map(|it| it.pool.as_str());
-            let awaits_approval = || Progress::Waiting(msg::machine_awaits_approval(&pool, name));
+            let awaits_approval = || Evidence::Waiting(msg::machine_awaits_approval(&pool, name));
             return self.why_new_node_is_gone(task).map_or_else(awaits_approval, fail);
         };
         let has_stopped = node.failure.as_ref().is_some_and(|it| it.retry_at_ms == 0);
@@ -105,11 +85,11 @@ impl State {
         } else if is_from_disk {
             fail(msg::reinstall_booted_from_disk())
         } else if node.phase == Phase::Ready {
-            Progress::Due(PowerMove::Complete)
+            Evidence::Allows(PowerMove::Complete)
         } else if self.reinstall_consent(task).is_some() {
-            Progress::Due(PowerMove::ConsentToWipe)
+            Evidence::Allows(PowerMove::ConsentToWipe)
         } else {
-            Progress::Waiting(node.message.clone())
+            Evidence::Waiting(node.message.clone())
         }
     }
 

@@ -277,7 +277,4 @@ pub struct Provision {
     /// The options of the drain of the node that is reinstalled.
     #[serde(default, skip_serializing_if = "is_default")]
     pub drain: DrainOptions,
-    /// Whether the operation has reinstalled a node of the same pool, which is then its canary.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub has_passed_canary: bool,
 }

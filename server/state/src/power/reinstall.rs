@@ -4,12 +4,13 @@
 use std::collections::BTreeSet;
 
 use super::{
-    PowerMove, Progress, Task,
+    Evidence, PowerMove, Task,
     record::{Absence, Provision, Step},
 };
 use crate::{
     ClusterId, NodeId, NodeName, Refusal, State,
     command::StartRemoval,
+    conflict::{NewWork, OpenWork},
     message::{Message, msg},
     operation::Kind,
     record::{Cluster, Node, Outcome, Role},
@@ -49,21 +50,21 @@ impl State {
         }
     }
 
-    pub(super) fn turn_progress(&self, task: Task<'_>) -> Progress {
+    pub(super) fn turn_evidence(&self, task: Task<'_>) -> Evidence {
         let former = task.work.provision.as_ref().and_then(|it| self.nodes.get(it.former.as_ref()?));
         let Some((node, removal)) = former.zip(task.removal()) else {
-            return Progress::Due(PowerMove::Fail(msg::target_gone()));
+            return Evidence::Allows(PowerMove::Fail(msg::target_gone()));
         };
-        if task.cluster.is_restoring() {
-            return Progress::Due(PowerMove::Fail(msg::cluster_is_restored()));
+        if NewWork::Reinstall.holder(task.cluster, None) == Some(OpenWork::Restore) {
+            return Evidence::Allows(PowerMove::Fail(msg::cluster_is_restored()));
         }
         if let Some(why) = self.turn_blocker(task, node) {
-            return Progress::Waiting(why);
+            return Evidence::Waiting(why);
         }
         match removal.plan(self) {
-            Ok(_) => Progress::Due(PowerMove::Complete),
-            Err(Refusal::Removal(why)) => Progress::Waiting(why),
-            Err(_) => Progress::Due(PowerMove::Fail(msg::target_gone())),
+            Ok(_) => Evidence::Allows(PowerMove::Complete),
+            Err(Refusal::Removal(why)) => Evidence::Waiting(why),
+            Err(_) => Evidence::Allows(PowerMove::Fail(msg::target_gone())),
         }
     }
 
@@ -82,16 +83,12 @@ impl State {
             let of_peer = absent.first().map(|name| msg::control_plane_has_not_returned(name));
             return of_peer.or_else(|| delay().map(|why| msg::reinstall_cannot_join(&why)));
         }
-        let first = absent.first()?;
-        if !provision.has_passed_canary {
-            return Some(msg::reinstall_canary_pending(first));
-        }
         let budget = self.pool_usage(cluster).get(cluster.pool_index(node))?.budget;
-        (absent.len() >= budget as usize).then(|| msg::budget_used_up(&provision.pool, &budget))
+        (absent.len() >= budget.max(1) as usize).then(|| msg::budget_used_up(&provision.pool, &budget))
     }
 
     /// Returns the names that share a limit with `node`, and whose reinstall or replacement has not ended.
-    fn absent_peers<'a>(&'a self, cluster: &'a Cluster, node: &Node) -> BTreeSet<&'a NodeName> {
+    pub fn absent_peers<'a>(&'a self, cluster: &'a Cluster, node: &Node) -> BTreeSet<&'a NodeName> {
         let is_peer = |pool: &str| match cluster.spec.pool(pool) {
             Some(pool) if pool.role == Role::ControlPlane => node.is_control_plane(),
             _ => node.placement().is_some_and(|own| own.pool == pool),
@@ -105,19 +102,19 @@ impl State {
         begun.map(|task| task.name).chain(removed.map(|(name, _)| name)).collect()
     }
 
-    /// Lets the reinstalls that wait behind that of `name` follow it if it has succeeded, and ends them otherwise.
+    /// Ends the reinstalls of the same pool that wait behind that of `name`, unless it has succeeded. Each would
+    /// remove a node that may not return.
     pub(super) fn settle_reinstall_queue(&mut self, cluster: &ClusterId, name: &NodeName, outcome: &Outcome) {
         let Some(ended) = self.power_task(cluster, name).filter(Task::has_begun_reinstall) else { return };
+        if matches!(outcome, Outcome::Succeeded(_)) {
+            return;
+        }
         let pool_of = |provision: &Option<Provision>| provision.as_ref().map(|it| it.pool.clone());
         let pool = pool_of(&ended.work.provision);
         let queued = ended.operation.machines.iter().filter(|(_, work)| work.steps.first() == Some(&Step::AwaitTurn));
         let of_pool = queued.filter(|(_, work)| pool_of(&work.provision) == pool);
         for other in of_pool.map(|(other, _)| other.clone()).collect::<Vec<NodeName>>() {
-            if !matches!(outcome, Outcome::Succeeded(_)) {
-                self.end_machine_work(cluster, &other, Outcome::Failed(msg::earlier_reinstall_failed(name)));
-            } else if let Some(provision) = self.machine_work(cluster, &other).and_then(|it| it.provision.as_mut()) {
-                provision.has_passed_canary = true;
-            }
+            self.end_machine_work(cluster, &other, Outcome::Failed(msg::earlier_reinstall_failed(name)));
         }
     }
 }

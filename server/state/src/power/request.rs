@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     ClusterId, NodeName, Reason, Refusal, State,
+    conflict::{NewWork, OpenWork},
     message::{Message, msg},
     operation::Kind,
     record::{Cluster, Node, Outcome},
@@ -296,11 +297,13 @@ impl RequestPower {
         if let Some(other) = identity.filter(|it| state.is_hardware_of(cluster, name, it) == Some(false)) {
             return Err(other.mismatch(name));
         }
+        // The plan of its removal reports the other conflicts.
+        let conflict = NewWork::Reinstall.holder(cluster, node);
         match (self.action == PowerAction::Reinstall, node) {
             (false, Some(_)) => Err(msg::row_has_node(name)),
             (true, None) => Err(msg::reinstall_needs_node(name)),
             // That removal waits for no canary, and may end before the reinstall's turn.
-            (true, Some(node)) if node.maintenance.removal.is_some() => Err(msg::reinstall_during_removal(name)),
+            (true, Some(_)) if conflict == Some(OpenWork::Removal) => Err(msg::reinstall_during_removal(name)),
             (true, Some(_)) if pool.install.os_image.is_empty() => Err(msg::wipe_without_os_image(&pool.name)),
             (true, Some(node)) if !state.has_os_image(&pool.install.os_image, node) => Err(msg::os_image_missing(
                 &pool.install.os_image,
@@ -314,7 +317,6 @@ impl RequestPower {
                 former: node.map(|node| node.id.clone()),
                 disks: node.map(|node| node.install.disks.clone()).unwrap_or_default(),
                 drain: self.drain.clone(),
-                has_passed_canary: false,
             }),
         }
     }

@@ -12,6 +12,7 @@ use super::checks::{arithmetic, check_agent, has_etcd_key};
 use crate::{
     ClusterId, NodeId, NodeName, Reason, Refusal, State,
     command::ApproveNode,
+    conflict::NewWork,
     enrolment::commands::approve_node::may_be_in_etcd,
     etcd::check_removal,
     limits,
@@ -107,11 +108,8 @@ impl StartRemoval {
 
     /// Checks the removal of one cluster member, apart from etcd's quorum, and describes its steps.
     fn check_member(&self, state: &State, cluster: &Cluster, node: &Node) -> Result<Message, Message> {
-        if cluster.has_changed_data() {
-            return Err(msg::restore_or_accept_data(&cluster.spec.name));
-        }
-        if cluster.is_restoring() {
-            return Err(msg::removal_during_restore());
+        if let Some(why) = NewWork::Removal.refusal(cluster, Some(node)) {
+            return Err(why);
         }
         let is_off = self.powered_off.contains(&node.id);
         if node.is_control_plane() && !node.has_left() {

@@ -34,7 +34,6 @@ messages! {
     removal_during_join() =
         "its join has not finished, but it may already have a Node or an etcd member: let the join finish, run `muster-agent reset` \
          on the machine, or power it off and repeat with --powered-off";
-    removal_during_restore() = "its cluster is being restored: wait until the restored control plane runs";
     removal_needs_member_list(problem) =
         "etcd did not return its members, so quorum cannot be checked: {problem}. Start the control planes that are \
          down; if quorum is permanently lost, use `muster cluster restore`";

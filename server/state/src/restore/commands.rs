@@ -98,7 +98,7 @@ impl RestoreCluster {
         for node in &gone {
             remove(&mut next, &node.id, msg::confirmed_powered_off());
             if node.has_verified_key() && node.has_joined() {
-                next.keep_for_undo((*node).clone());
+                next.keep_forgotten((*node).clone());
             }
         }
         for machine in &self.machines {
@@ -218,7 +218,6 @@ impl RestoreCluster {
             name: place.map(|(_, name)| name.clone()),
             replace: false,
             alongside: false,
-            undo: false,
             // Otherwise, the approval of a sole control plane's machine would undo its removal.
             force: true,
             workers_only: false,

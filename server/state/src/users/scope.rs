@@ -51,7 +51,6 @@ impl State {
             Command::ReadUnitLog(it) => node(&it.node),
             Command::WipeDisk(it) => node(&it.node),
             Command::SubmitJob(it) => node(&it.node),
-            Command::CancelJob(it) => self.job(&it.job).is_none_or(|job| node(&job.node)),
             Command::CancelOperation(it) => operation(it.operation),
             Command::RetryOperation(it) => operation(it.operation),
             Command::MaintainNodes(it) => it.nodes.iter().all(node),

@@ -173,7 +173,7 @@ impl Model {
                     connect(&mut self.world, node);
                 }
             }
-            match self.world.state.restore_progress(cluster(&self.world), self.world.now_ms) {
+            match muster_planner::restore::progress(&self.world.state, cluster(&self.world), self.world.now_ms) {
                 None => return,
                 Some(RestoreProgress::Blocked(_)) => self.send(self.unblocking_request().into()),
                 Some(RestoreProgress::Snapshot) => {
@@ -216,7 +216,7 @@ proptest! {
         let state = &model.world.state;
         let has_machine = model.has_control_plane();
         let restore = cluster(&model.world).restore.as_ref().unwrap();
-        let progress = state.restore_progress(cluster(&model.world), model.world.now_ms);
+        let progress = muster_planner::restore::progress(state, cluster(&model.world), model.world.now_ms);
         prop_assert!(restore.stage >= RestoreStage::Done || !has_machine, "stuck at {}: {progress:?}", restore.stage);
     }
 }

@@ -119,7 +119,7 @@ fn observation_that_an_outage_has_preserved_does_not_refuse_a_restore() {
 /// Lets time pass, applies the planner's moves, and returns whether cp3 is fenced.
 fn is_fenced_after(world: &mut World, elapsed_ms: u64) -> bool {
     world.now_ms += elapsed_ms;
-    while let Some(command) = world.state.plan_power(cluster(world), world.now_ms).pop() {
+    while let Some(command) = muster_planner::power::plan(&world.state, cluster(world), world.now_ms).pop() {
         world.done(command);
     }
     world.state.is_node_fenced(world.node(&id(3)))

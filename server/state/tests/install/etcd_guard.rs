@@ -103,7 +103,7 @@ fn proposed_install_is_refused_if_the_guard_has_begun_to_apply() {
     let mut world = running();
     observe(&mut world, &["cp1", "cp2"]);
     let node = world.boot_with_new_keys(3, 20, false);
-    let planned = world.state.plan_install(world.node(&node), world.now_ms).unwrap();
+    let planned = muster_planner::install::plan(&world.state, world.node(&node), world.now_ms).unwrap();
     assert!(matches!(planned.action, muster_state::install::InstallAction::Open(JobKind::InstallOs, _)));
     observe(&mut world, &["cp1", "cp2", "cp3"]);
     assert!(world.apply(planned).is_err());

@@ -102,7 +102,7 @@ fn cancellation_or_a_changed_disk_selector_withdraws_the_consent_and_its_job_at_
         spec.pools.iter_mut().find(|pool| pool.name == place.pool).unwrap().nodes.push(named);
         world.done(UpdateCluster::new("c1".into(), cluster.revision, spec));
         assert!(world.node(node).install.wipe.is_empty());
-        let planned = world.state.plan_install(world.node(node), world.now_ms).unwrap().action;
+        let planned = muster_planner::install::plan(&world.state, world.node(node), world.now_ms).unwrap().action;
         assert!(matches!(planned, InstallAction::Open(_, JobArgument::OsInstall(it)) if it.disk == disk));
     };
     for end in [cancel as fn(&mut World, &NodeId), select, mirror, select_for_node] {
@@ -173,7 +173,7 @@ fn consent_needs_a_known_disk_of_a_network_booted_machine_whose_pool_has_an_os_i
 #[test]
 fn proposed_install_needs_the_current_consent_and_disk_selector() {
     let (mut world, node) = with_consent();
-    let plan = |world: &World| world.state.plan_install(world.node(&node), world.now_ms).unwrap();
+    let plan = |world: &World| muster_planner::install::plan(&world.state, world.node(&node), world.now_ms).unwrap();
     let wiping = plan(&world);
     world.done(WipeDisk { disks: [].into(), ..world.wipe(&node, DISK) });
     assert!(world.apply(wiping).is_err(), "the consent was cancelled");

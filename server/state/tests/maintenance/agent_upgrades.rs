@@ -8,7 +8,7 @@ use muster_state::{
 
 use super::*;
 use crate::artifacts::{add, artifact, delete};
-use crate::operations::{cancel, outcome, retry};
+use crate::operations::{cancel, newest, outcome, retry};
 
 fn upgrade_agents(version: &str) -> UpgradeAgents {
     UpgradeAgents { nodes: (1..=5).map(id).collect(), version: version.into() }
@@ -16,13 +16,15 @@ fn upgrade_agents(version: &str) -> UpgradeAgents {
 
 impl Fleet {
     fn with_agents(self_update: SelfUpdate) -> Self {
-        let mut fleet = Self::new();
-        for node in (1..=5).map(id) {
-            let facts = &mut fleet.world.state.nodes.get_mut(&node).unwrap().facts;
+        Self::new().add_agent_release(self_update)
+    }
+
+    pub(super) fn add_agent_release(mut self, self_update: SelfUpdate) -> Self {
+        for facts in self.world.state.nodes.values_mut().map(|node| &mut node.facts) {
             (facts.self_update, facts.architecture) = (self_update.to_string(), "x86_64".into());
         }
-        fleet.world.done(add(artifact(ArtifactKind::Agent, "0.2.0")));
-        fleet
+        self.world.done(add(artifact(ArtifactKind::Agent, "0.2.0")));
+        self
     }
 
     fn agent_refusal(&mut self, version: &str) -> String {
@@ -112,4 +114,15 @@ fn removal_names_the_upgrade_for_which_an_agent_has_disconnected() {
         let refusal = fleet.world.apply(StartRemoval { nodes: [node].into(), ..Default::default() }).unwrap_err();
         assert!(refusal.to_string().contains(expected), "{refusal}");
     }
+}
+
+#[test]
+fn node_that_waits_for_its_removal_is_not_the_canary_and_its_status_says_why() {
+    let mut fleet = Fleet::with_agents(SelfUpdate::Enabled);
+    fleet.world.done(upgrade_agents("0.2.0"));
+    fleet.world.done(StartRemoval { nodes: [id(4)].into(), ..Default::default() });
+    assert_eq!(fleet.planned_jobs(JobKind::UpgradeAgent).remove(0).node, id(5));
+    let steps = muster_planner::maintenance::steps::Steps::new(&fleet.world.state, fleet.cluster(), fleet.world.now_ms);
+    let (status, _) = steps.status(newest(&fleet.world, Kind::AgentUpgrade), fleet.world.node(&id(4))).unwrap();
+    assert!(status.to_string().contains("being removed"), "{status}");
 }

@@ -120,3 +120,17 @@ fn etcd_snapshot_is_due_as_soon_as_a_rollout_ends() {
     fleet.run();
     assert!(is_due(&fleet));
 }
+
+#[test]
+fn kubelets_switch_only_after_dns_is_spread() {
+    let (mut fleet, old) = running();
+    fleet.connect();
+    fleet.dns_nodes = vec![id(1)];
+    fleet.dns_wait = Some("a DNS replica is moving".into());
+    fleet.move_endpoint(&old, NEXT, false);
+    fleet.run();
+    assert_eq!((fleet.jobs(UpdateKubeconfigs), fleet.waits()), (vec![], vec![Wait::Dns]));
+    fleet.dns_wait = None;
+    fleet.run();
+    assert_eq!(fleet.jobs(UpdateKubeconfigs).len(), 5);
+}

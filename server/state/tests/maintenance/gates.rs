@@ -223,7 +223,7 @@ fn plan_gives_the_time_until_the_next_sync_of_a_drain() {
     fleet.begin_cycle(&id(4));
     fleet.world.done(fleet.sync());
     let now_ms = fleet.world.now_ms + 120;
-    let planned = fleet.world.state.plan_maintenance(fleet.cluster(), now_ms).unwrap();
+    let planned = muster_planner::maintenance::plan(&fleet.world.state, fleet.cluster(), now_ms).unwrap();
     let due_ms = now_ms + planned.next_poll_in_ms(fleet.cluster(), now_ms);
     for (at_ms, is_due) in [(due_ms - 1, false), (due_ms, true)] {
         fleet.world.now_ms = at_ms;

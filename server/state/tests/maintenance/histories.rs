@@ -5,11 +5,9 @@
 
 mod view;
 
+use muster_planner::maintenance::{Etcd, Move, Plan, Wait, schedule};
 use muster_state::{
-    maintenance::{
-        Etcd, Move, Plan, Wait, plan,
-        record::{Purpose, Stage, Step},
-    },
+    maintenance::record::{Purpose, Stage, Step},
     record::JobKind,
 };
 
@@ -197,7 +195,7 @@ impl History {
             machine.others_answer &= machine.job.is_none() && step.is_some();
             machine.is_back = step == Some(Step::Returning) && machine.able && !machine.down;
         }
-        plan(&self.view.summarise())
+        schedule(&self.view.summarise())
     }
 
     /// Asserts the health gates' invariants before the control plane `machine` is restarted.
@@ -336,6 +334,7 @@ impl History {
             }
             Move::Return(at) => self.finish(at),
             Move::LeaveBehind(_) => panic!("no pool tolerates failures"),
+            Move::StartTask(_) | Move::LeaveOut(_) => panic!("no machine has a task or a step"),
             Move::RebootUndrained(_) => panic!("the API is never down"),
             // An empty machine takes its place, so that the indexes of the other moves stay valid.
             Move::Remove(at, _) => {

@@ -11,7 +11,9 @@ fn restart(machines: &[u8]) -> MaintainNodes {
 }
 
 impl Fleet {
-    fn restarts(&mut self) -> Vec<Job> {
+    /// Lets the leader observe DNS, and returns the open restarts.
+    pub(super) fn restarts(&mut self) -> Vec<Job> {
+        self.world.done(self.sync());
         self.planned_jobs(JobKind::RestartKubelet)
     }
 
@@ -91,4 +93,34 @@ fn kubelet_of_a_worker_that_is_down_after_a_failed_reboot_restarts_although_anot
     let finding = Finding::warning(KUBELET_DOWN, "the kubelet is not running", "start it");
     fleet.send_hello(&id(4), OLD, |hello| hello.preflight.findings.push(finding));
     assert_eq!(fleet.restarts()[0].node, id(4));
+}
+
+#[test]
+fn kubelets_restart_only_after_dns_is_spread_and_never_on_two_of_its_nodes_at_once() {
+    let mut fleet = Fleet::new();
+    fleet.configure(|spec| spec.pools[1].max_unavailable = 2.into());
+    fleet.connect();
+    fleet.dns_nodes = vec![id(4), id(5)];
+    fleet.dns_wait = Some("a DNS replica is moving".into());
+    fleet.world.done(restart(&[4, 5]));
+    assert_eq!(fleet.planned_jobs(JobKind::RestartKubelet), [], "no sync has shown the replicas");
+    assert_eq!((fleet.restarts(), fleet.waits()), (vec![], vec![Wait::Dns]));
+    fleet.dns_wait = None;
+    for machine in [4, 5] {
+        let jobs = fleet.restarts();
+        assert_eq!(Vec::from_iter(jobs.iter().map(|job| job.node.clone())), [id(machine)]);
+        fleet.execute(&jobs[0]);
+    }
+}
+
+#[test]
+fn urgent_kubelet_restart_does_not_wait_for_dns_to_be_spread() {
+    let mut fleet = Fleet::new();
+    fleet.connect();
+    fleet.dns_nodes = vec![id(4)];
+    fleet.dns_wait = Some("a DNS replica is moving".into());
+    fleet.world.done(restart(&[4]));
+    assert_eq!(fleet.restarts(), []);
+    fleet.world.done(MaintainNodes { now: true, ..restart(&[4]) });
+    assert_eq!(fleet.restarts().len(), 1);
 }

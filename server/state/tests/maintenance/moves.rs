@@ -2,6 +2,7 @@
 
 use muster_state::{
     command::{AdvanceMaintenance, MaintenanceMove},
+    conflict::{NewWork, OpenWork},
     disruption::{Disruption, Override, Rule},
     maintenance::record::Purpose,
 };
@@ -93,4 +94,16 @@ fn manual_prints_the_table_of_the_disruption_policy() {
     let names =
         Disruption::VARIANTS.iter().map(ToString::to_string).chain(Override::VARIANTS.iter().map(ToString::to_string));
     names.for_each(|name| assert!(page.contains(&format!("\n| `{name}` |")), "{name} is not explained"));
+}
+
+#[test]
+fn manual_prints_the_conflict_table() {
+    let page = include_str!("../../../../docs/concepts/disruption-policy.md");
+    let columns: Vec<String> = OpenWork::VARIANTS.iter().map(|open| format!("`{open}`")).collect();
+    let mut table = format!("| New work | {} |\n|{}\n", columns.join(" | "), " --- |".repeat(columns.len() + 1));
+    for new in NewWork::VARIANTS {
+        let cells: Vec<String> = OpenWork::VARIANTS.iter().map(|open| new.beside(*open).to_string()).collect();
+        table += &format!("| `{new}` | {} |\n", cells.join(" | "));
+    }
+    assert!(page.contains(&table), "the manual must contain:\n{table}");
 }

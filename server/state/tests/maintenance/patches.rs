@@ -12,7 +12,7 @@ use muster_state::operation::Kind;
 use super::*;
 use crate::operations::{assert_failed, cancel, newest, outcome, retry};
 
-const LIBC: &str = "libc6:amd64=2.41-2";
+pub(super) const LIBC: &str = "libc6:amd64=2.41-2";
 
 fn patch(machines: &[u8]) -> MaintainNodes {
     MaintainNodes { nodes: machines.iter().map(|it| id(*it)).collect(), ..ask(NodeAction::Patch, &id(1)) }
@@ -22,13 +22,13 @@ fn result(result: PatchResult) -> JobOutcome {
     JobOutcome::Succeeded { members: None, observation: None, summary: String::new(), patch: Some(Box::new(result)) }
 }
 
-fn downloaded(package: &str) -> JobOutcome {
+pub(super) fn downloaded(package: &str) -> JobOutcome {
     result(PatchResult { packages: vec![package.into()], has_downloads: true, ..PatchResult::default() })
 }
 
 impl Fleet {
     /// Plans, and returns the open downloads with what their agents receive.
-    fn downloads(&mut self) -> Vec<(Job, Patch)> {
+    pub(super) fn downloads(&mut self) -> Vec<(Job, Patch)> {
         self.world.now_ms += 1_000;
         self.advance();
         let state = &self.world.state;
@@ -104,7 +104,7 @@ fn canary_goes_first_and_only_a_node_that_needs_it_reboots() {
     fleet.run();
     assert_eq!((fleet.jobs(JobKind::Reboot), fleet.jobs(JobKind::Patch)), (vec![id(4)], vec![id(5)]));
     assert_eq!(outcome(&fleet.world, Kind::Patch), "Succeeded");
-    assert_eq!(newest(&fleet.world, Kind::Patch).patch, None);
+    assert_eq!(newest(&fleet.world, Kind::Patch).groups, []);
 }
 
 #[test]
@@ -119,8 +119,8 @@ fn kernel_that_falls_back_stops_the_patch_and_its_group_never_continues_without_
     let job = fleet.run_to(&id(4), JobKind::Patch);
     fleet.end(&job, failed("no tries left"));
     fleet.world.done(ask(NodeAction::Uncordon, &id(4)));
-    assert_failed(&fleet.world, Kind::Patch, "its canary");
     fleet.run();
+    assert_failed(&fleet.world, Kind::Patch, "its canary");
     assert_eq!((fleet.jobs(JobKind::Patch), fleet.step(&id(4))), (vec![], None));
 }
 
@@ -168,8 +168,8 @@ fn rollout_starts_while_a_node_installs_its_updates_and_the_other_nodes_wait_for
 #[test]
 fn patch_that_has_waited_for_an_upgrade_does_not_install_the_runtime_of_the_former_bundle() {
     let mut fleet = Fleet::with_downloads();
-    let record = fleet.world.state.operations.values_mut().flatten().find_map(|it| it.patch.as_deref_mut()).unwrap();
-    record.groups[0].files = vec![NamedFile { name: "runc".into(), ..NamedFile::default() }];
+    let record = fleet.world.state.operations.values_mut().flatten().find(|it| it.kind == Kind::Patch).unwrap();
+    record.groups[0].input.files = vec![NamedFile { name: "runc".into(), ..NamedFile::default() }];
     fleet.world.done(upgrade(&[NEW]));
     let job = fleet.run_to(&id(5), JobKind::PreparePatch);
     let argument = fleet.world.state.patch_download_argument(fleet.world.node(&id(5)), &job);
@@ -204,4 +204,15 @@ fn replaced_bundle_is_installed_only_with_os_updates_or_on_request() {
     fleet.configure(|spec| spec.pools[1].os_updates = OsUpdates::Security);
     fleet.advance();
     assert_eq!(first_download(&mut fleet), Some((OsUpdates::Security, 2)));
+}
+
+#[test]
+fn next_node_is_the_canary_if_the_one_that_resolved_the_versions_has_disconnected() {
+    let mut fleet = Fleet::with_downloads();
+    fleet.disconnect(&id(4));
+    fleet.run();
+    assert_eq!(fleet.jobs(JobKind::Patch), [id(5)]);
+    fleet.send_hello(&id(4), OLD, |_| {});
+    fleet.run();
+    assert_eq!(outcome(&fleet.world, Kind::Patch), "Succeeded");
 }

@@ -56,7 +56,7 @@ fn failed_drain_or_cluster_inspection_is_retried_with_backoff() {
     );
     fleet.world.done(RecordInspection { result: Err("timeout".into()), ..fleet.inspection() });
     let record = &fleet.cluster().maintenance;
-    assert_eq!((record.failures, record.retry_at_ms - fleet.world.now_ms, record.inspection_ms), (2, 2_000, 0));
+    assert_eq!((record.failures, record.failed_ms, record.inspection_ms), (2, fleet.world.now_ms, 0));
     assert_eq!(fleet.step(&id(4)), Some(Step::Draining));
     fleet.run();
     assert_eq!(

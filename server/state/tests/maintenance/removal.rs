@@ -44,7 +44,7 @@ impl Model {
 
     fn from_world(world: World) -> Self {
         let mut fleet = Fleet::from_world(world);
-        fleet.world.done(crate::conditions::link(LinkCondition::Connected, "direct"));
+        fleet.connect();
         let nodes = || fleet.world.state.nodes.values().filter(|node| node.has_joined());
         let voters = nodes().filter(|node| node.is_control_plane()).map(|node| (node.label(), true)).collect();
         let objects = nodes().map(|node| node.label()).collect();
@@ -433,7 +433,7 @@ fn node_of_a_kubelet_that_was_last_seen_running_is_not_deleted_while_the_api_is_
     model.fleet.world.done(crate::conditions::link(LinkCondition::Unreachable, "timeout"));
     model.fleet.world.done(removal_of_dead(4));
     model.run();
-    model.fleet.world.done(crate::conditions::link(LinkCondition::Connected, "direct"));
+    model.fleet.connect();
     model.run();
     assert!(model.objects.contains(&name) && !model.is_gone(4));
 }

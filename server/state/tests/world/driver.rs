@@ -33,7 +33,12 @@ pub(crate) fn planned_moves(
     now_ms: u64,
 ) -> Vec<muster_state::command::AdvanceMaintenance> {
     let cluster = &state.clusters[id];
-    state.maintenance_commands(cluster, state.plan_maintenance(cluster, now_ms).as_ref(), now_ms)
+    muster_planner::maintenance::commands(
+        state,
+        cluster,
+        muster_planner::maintenance::plan(state, cluster, now_ms).as_ref(),
+        now_ms,
+    )
 }
 
 /// Returns the next command that advances the removals of powered-off nodes in a cluster.
@@ -41,7 +46,7 @@ fn removal_work(state: &State, id: &ClusterId) -> Option<Command> {
     let cluster = &state.clusters[id];
     let node = state.nodes_of(id).find(|node| node.has_left())?;
     let staying = state.control_planes(id).filter(|it| it.has_joined() && !it.has_left());
-    Some(if state.removal_wait(node).is_none() {
+    Some(if muster_planner::removal::wait(state, node).is_none() {
         planned_moves(state, id, state.now_ms).into_iter().next()?.into()
     } else if cluster.nodes_to_delete.is_empty() {
         let observation = observe_etcd(state, id, staying.map(|it| member(&it.label(), false)).collect());

@@ -219,7 +219,7 @@ test_cancel-proxy() {
   edit_spec '.kubeadm.proxy.iptables.masqueradeBit = 99'
   apply_file --yes
   retry 60 is_proxy_restarting
-  muster cluster cancel lab --yes
+  cancel_operation configuration-change
   check_eventually 30 "the DaemonSet is restored" null proxy_field .spec.minReadySeconds
   check "the ConfigMap is restored" "$(config_map_field kube-proxy config.conf .)" "$before"
   check_eventually 60 "kube-proxy runs on all nodes again" "3 3" ready_proxies

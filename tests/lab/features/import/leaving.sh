@@ -40,8 +40,8 @@ capture muster node remove n1 --forget --yes
 check "without --force it stays" "$STATUS" 4
 check_output --force
 muster node remove n1 --forget --yes --force
-find_undo_command() { NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve'); }
-retry 90 find_undo_command
+find_approve_command() { NEXT=$(muster get nodes 2>&1 | grep -E '^ +muster node approve'); }
+retry 90 find_approve_command
 $NEXT
 # Two side effects of every upgrade. upgrade-by-hand.sh tests a complete upgrade.
 kubectl create clusterrolebinding kubeadm:node-autoapprove-bootstrap --group=system:bootstrappers:kubeadm:default-node-token \

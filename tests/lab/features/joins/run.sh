@@ -54,7 +54,7 @@ redacted "$WORK/join-line"
 section "the certificates of n2 are renewed meanwhile"
 serial() { node exec n2 sh -c 'openssl s_client -connect 127.0.0.1:6443 </dev/null 2>/dev/null | openssl x509 -noout -serial'; }
 SERIAL=$(serial)
-muster job submit renew-certificates n2
+muster cluster renew lab --node n2 --no-wait
 kill "$WATCHER" # A kubeadm join command has its token as an argument.
 run_join_command n5 "$WORK/join-line" | tail -4
 
@@ -82,7 +82,7 @@ set_worker_fields 'labels: { rack: r7, node-role.kubernetes.io/gpu: big }' 'tain
 check_eventually 90 "a Node that exists gets its pool's new labels and taint" "r7,big,foreign batch" labels_and_taints
 set_worker_fields 'labels: { rack: r8 }'
 check_eventually 90 "it loses those that left the pool, and keeps what others gave it" "r8,,foreign" labels_and_taints
-muster job submit inspect n3
+muster node inspect n3
 check_eventually 90 "a worker does the job that was ordered" 1 inspected
 renewed() { muster job list n2 | grep -c 'renew-certificates  *Done .*restarted: kube-controller-manager, kube-scheduler' || true; }
 check_eventually 90 "a control plane has renewed its certificates, and restarted the affected components" 1 renewed

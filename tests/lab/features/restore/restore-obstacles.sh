@@ -80,7 +80,7 @@ test_rotations() {
   write_encryption two one
   apply_file --yes
   require 180 "the API server gets the new key for reading" node exec n1 grep -qw two /etc/kubernetes/encryption/config.yaml
-  muster cluster cancel lab --yes
+  cancel_operation configuration-change
   retry 180 rotate --until reissue --dry-run
   check_succeeds "the certificates are reissued" rotate --until reissue
   refresh_observer

@@ -159,7 +159,7 @@ END
   if [ "$STATUS" = 0 ]; then
     check_fails "the upgrade stops" muster wait cluster/lab --for "version=v$TO" --timeout 5m
     check_output 'has stopped.*test Job in kube-system does not complete'
-    check_succeeds "it can be cancelled" muster cluster cancel lab --yes
+    check_succeeds "it can be cancelled" cancel_operation upgrade
   fi
   check "the API server was not touched" "$(api_server)" "$before"
   kubectl delete validatingwebhookconfiguration policy

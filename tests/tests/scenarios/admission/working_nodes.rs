@@ -118,7 +118,7 @@ fn removing_sole_control_plane_requires_force_and_is_reversible() -> Result<()> 
     let was = fixture.ready("cp-1")?;
     fixture.refused("node remove cp-1 --forget --yes", "the only control plane")?;
     let printed = fixture.run("node remove cp-1 --forget --yes --force")?;
-    ensure!(!printed.contains("kubeadm reset") && printed.contains("--undo"), "{printed}");
+    ensure!(!printed.contains("kubeadm reset") && printed.contains("restores the node"), "{printed}");
     let id = text(&fixture.waiting(&fixture.control_plane)?, "id").to_owned();
     // An approval that coincides with the agent's new enrolment is refused, because the facts change.
     fixture.node("its agent has enrolled again", |node| node["id"] == *id && node["facts"]["wasNode"] == was["id"])?;
@@ -131,17 +131,15 @@ fn removing_sole_control_plane_requires_force_and_is_reversible() -> Result<()> 
 
 #[test]
 #[ignore = "e2e: slow"]
-fn accidentally_removed_worker_is_readmitted_without_rejoin() -> Result<()> {
+fn forgotten_worker_joins_again_as_a_new_node() -> Result<()> {
     let fixture = Fixture::new()?;
     let worker = fixture.worker("w1")?;
-    let (was, done) = (fixture.ready("w1")?, worker.simulated_steps());
+    let was = fixture.ready("w1")?;
     fixture.run("node remove w1 --forget --yes")?;
-    fixture.run(text(&fixture.waiting(&worker)?, "next"))?;
-    ensure!(
-        fixture.ready("w1")?["id"] == was["id"] && worker.simulated_steps() == done,
-        "{:?}",
-        worker.simulated_steps()
-    );
+    let id = text(&fixture.waiting(&worker)?, "id").to_owned();
+    fixture.node("its agent has enrolled again", |node| node["id"] == *id && node["facts"]["wasNode"] == was["id"])?;
+    fixture.run(&format!("node approve {id} --pool worker --name w1 --yes"))?;
+    ensure!(fixture.ready("w1")?["id"] == *id);
     Ok(())
 }
 

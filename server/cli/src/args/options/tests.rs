@@ -40,7 +40,7 @@ fn check(option: &str, is_accepted: bool, expected: &str) {
 
 #[test]
 fn cluster_option_is_accepted_only_by_commands_that_it_affects() {
-    let selecting = "describe, events, get, job list, job submit, join-command, logs, node adopt, node approve, \
+    let selecting = "describe, events, get, job list, node inspect, join-command, logs, node adopt, node approve, \
         node deny, node describe, node drain, node import, node list, node lock, node patch, node reboot, node remove, \
         node replace, node restart-kubelet, node retry, node skip, node uncordon, node unlock, node wipe-disk, \
         node bmc bind, node bmc import, node bmc unbind, node power status, node power on, node power off, \
@@ -75,7 +75,7 @@ fn commands_reject_unsupported_output_options() {
     check("--output json", false, &format!("{text}, cluster export, cluster import, cluster rbac"));
     check("--output yaml", false, &format!("{text}, audit export, cluster schema, server join"));
     let tables = "cluster list, cluster snapshot list, cluster snapshot take, cluster snapshot pin, \
-        cluster snapshot unpin, events, get, job cancel, job list, job submit, logs, node list, lock list, server list, \
+        cluster snapshot unpin, events, get, job list, node inspect, logs, node list, lock list, server list, \
         operation list, token list";
     check("--output wide", true, tables);
 }
@@ -91,7 +91,7 @@ fn option_is_rejected_if_it_would_have_no_effect_on_the_command() {
         ("get tokens k3x9", "--cluster dev"),
         ("node remove --waiting", "--cluster dev"),
         ("node drain n1", "--skip-drain"),
-        ("cluster cancel prod", "--cluster dev"),
+        ("cluster pause prod", "--cluster dev"),
         ("node unlock n1", "--reason found"),
         ("get nodes n1", "--phase Ready"),
         ("get events 7", "--watch"),

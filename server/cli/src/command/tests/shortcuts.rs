@@ -42,7 +42,7 @@ async fn shell_completion_offers_resource_names_only_for_arguments_that_take_one
     let lines = [
         ("node lock ", "aa01 n1 n2"),
         ("node approve --role worker a", "aa01"),
-        ("job submit inspect n", "n1 n2"),
+        ("node inspect n", "n1 n2"),
         ("events --node n", "n1 n2"),
         ("logs n", "n1 n2"),
         ("get nodes n", "n1 n2"),

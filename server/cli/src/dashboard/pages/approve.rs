@@ -76,7 +76,7 @@ pub(super) fn parse(form: &[u8]) -> Option<(Vec<ApproveNodeRequest>, String)> {
             "name" if !value.trim().is_empty() => all.last_mut()?.name = value.trim().into(),
             "duplicate" => {
                 let last = all.last_mut()?;
-                (last.replace, last.alongside, last.undo) = (value == "replace", value == "alongside", value == "undo");
+                (last.replace, last.alongside) = (value == "replace", value == "alongside");
             }
             _ => {}
         }
@@ -96,7 +96,7 @@ pub(super) fn form(view: &View<'_>, node: &Node) -> Markup {
                 input type="hidden" name="machine" value=(encode_approval(&approval(node)));
                 label { "Pool" (parts::select("place", &pool_options(view, node, view.role()))) }
                 label { "Name" input name="name" value=(offered_name(node)) placeholder=(name_hint(node)); }
-                @if node.has_duplicate_hardware || !node.restorable_name.is_empty() { label { "The node with the same hardware" (parts::select("duplicate", &duplicate_hardware_options(node))) } }
+                @if node.has_duplicate_hardware { label { "The node with the same hardware" (parts::select("duplicate", &duplicate_hardware_options(node))) } }
                 label.tick { input type="checkbox" required; "Its screen shows this key" }
                 button.main { "Approve machine" }
             }

@@ -179,7 +179,8 @@ impl Model {
                 member,
                 &it.disk.trust,
             );
-            let status = state.removal_wait(node).map_or_else(|| node.message.to_string(), |why| why.to_string());
+            let status = muster_planner::removal::wait(state, node)
+                .map_or_else(|| node.message.to_string(), |why| why.to_string());
             Some(format!("\n{} {work:?} {:?} {files:?} {}: {status}", it.name, it.faults, node.phase))
         };
         let machines: String = self.machines.iter().enumerate().filter_map(machine).collect();
@@ -188,9 +189,11 @@ impl Model {
             format!("\n  {} {}", machine.map_or("-", |it| &it.name), it.message)
         };
         let events: String = state.events.iter().rev().take(20).rev().map(event).collect();
-        let waits = state.plan_maintenance(cluster, self.world.now_ms).map(|it| it.plan.waits);
-        let (restore, condition) =
-            (state.restore_progress(cluster, self.world.now_ms), state.configuration_condition(cluster).message);
+        let waits = muster_planner::maintenance::plan(state, cluster, self.world.now_ms).map(|it| it.plan.waits);
+        let (restore, condition) = (
+            muster_planner::restore::progress(state, cluster, self.world.now_ms),
+            state.configuration_condition(cluster).message,
+        );
         let Self { history, last_refusal, data, .. } = self;
         format!(
             "{history:?}\n{condition}; {waits:?}; {restore:?}; last refusal: {last_refusal}\n{data:?}{machines}{events}"
@@ -518,7 +521,7 @@ fn only_voter_is_not_removed_after_the_user_has_removed_the_other_member() {
     let two = [Op::Snapshot, Op::Remove(1, Urgency::Normal), Op::Settle];
     let model = run(&[&two[..], &[Op::Remove(0, Urgency::Normal), Op::RemoveMember(2), Op::Settle]].concat());
     assert!(model.machines[0].has_api_server() && model.world.etcd.len() == 1, "{}", model.describe());
-    let wait = model.world.state.removal_wait(model.node(0).unwrap()).unwrap().to_string();
+    let wait = muster_planner::removal::wait(&model.world.state, model.node(0).unwrap()).unwrap().to_string();
     assert!(
         wait.contains("join another control plane first, or cancel the removal with `muster node uncordon"),
         "{wait}"
@@ -601,9 +604,9 @@ fn restore_that_ends_a_removal_keeps_the_cordon_of_an_earlier_drain() {
 }
 
 #[test]
-fn upgrade_of_agents_ends_if_its_canary_is_removed() {
+fn upgrade_of_agents_takes_another_canary_if_the_first_is_removed_before_its_job() {
     let model = run(&[Op::UpgradeAgents(0), Op::Inject(0, Fault::PoweredOff), Op::RemovePoweredOff(0), Op::Settle]);
-    assert!(model.node(1).unwrap().jobs.iter().all(|job| job.kind != JobKind::UpgradeAgent), "{}", model.describe());
+    assert!(model.node(1).unwrap().jobs.iter().any(|job| job.kind == JobKind::UpgradeAgent), "{}", model.describe());
 }
 
 #[test]
@@ -617,7 +620,8 @@ fn agents_are_upgraded_during_an_upgrade_of_kubernetes() {
 
 #[test]
 fn member_of_a_control_plane_that_died_during_its_job_can_be_removed() {
-    let mut model = Model::after(&[Op::RestartKubelet(0, Urgency::Normal), Op::Tick(1)]);
+    // The first tick observes DNS.
+    let mut model = Model::after(&[Op::RestartKubelet(0, Urgency::Normal), Op::Tick(2)]);
     model.run_ops(&[Op::Inject(0, Fault::PoweredOff), Op::Settle]);
     assert!(model.world.state.exclusive_job(&model.world.cluster).is_some(), "{}", model.describe());
     model.run_ops(&[Op::RemoveMember(0), Op::Settle]);
@@ -743,7 +747,7 @@ fn failed_reinstall_spares_its_pool_and_keeps_its_place_until_a_user_releases_it
     let reinstall =
         [Op::Inject(WORKER, Fault::NoNetworkBoot), Op::PowerAll(WORKER, PowerAction::Reinstall, Urgency::Normal)];
     let mut model = Model::after(&[&reinstall[..], &[Op::Settle, Op::Reboot(WORKER + 1, Urgency::Normal)]].concat());
-    model.world.now_ms += muster_state::power::BOOT_TIMEOUT_MS;
+    model.world.now_ms += muster_planner::power::BOOT_TIMEOUT_MS;
     model.run_op(Op::Settle);
     model.assert_no_violation();
     assert_eq!(model.members().filter(|it| it.boots == 0 && it.is_ready()).count(), 5, "{}", model.describe());

@@ -35,10 +35,6 @@ pub struct ApproveNode {
     /// Whether to approve the machine as an additional node, and keep any existing nodes that have
     /// the same hardware identifiers.
     pub alongside: bool,
-    /// Whether to undo the machine's removal. The machine resumes as its former node, with the same
-    /// ID and without joining again.
-    #[serde(default, skip_serializing_if = "crate::is_default")]
-    pub undo: bool,
     /// Whether to proceed even if the approval removes a working node.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub force: bool,
@@ -65,8 +61,7 @@ impl ApproveNode {
             name: None,
             replace: false,
             alongside: false,
-            undo: false,
-            // The machine joins as a new node, even if its own earlier removal could be undone.
+            // The machine joins as a new node, even if it was a control plane that was forgotten.
             force: true,
             workers_only: false,
             ignores_other_clusters: true,
@@ -90,7 +85,7 @@ impl ApproveNode {
         let (suggested, is_there) = (self.check_unchanged(node)?.cloned(), node.probed_ms.is_none());
         if let Some(was) = self.node_to_restore(state, node)?.cloned() {
             self.check_role(was.is_control_plane())?;
-            let id = resume::undo_removal(state, &self.node, was);
+            let id = resume::restore_forgotten(state, &self.node, was);
             return self.finish(state, &id, is_there);
         }
         let placement = self.place(state, suggested)?;
@@ -165,26 +160,15 @@ impl ApproveNode {
         Err(Refusal::NeedsForce(why))
     }
 
-    /// Returns the machine's former node record, if this approval should undo that node's removal.
-    ///
-    /// The removal is undone if `undo` is set. It is also undone for a cluster's only control-plane
-    /// node, because a new join would delete the etcd data. `force` disables this safeguard.
+    /// Returns the machine's former node record, if it was a control plane. The approval restores that
+    /// node, because a new join would delete the data of its etcd member. `force` disables this safeguard.
     fn node_to_restore<'a>(&self, state: &'a State, machine: &Node) -> Result<Option<&'a Node>, Refusal> {
-        let Some((was, place)) = state.undoable(machine).and_then(|was| Some((was, was.placement()?))) else {
-            let problem = msg::undo_impossible();
-            return if self.undo { Err(Refusal::invalid("undo", problem)) } else { Ok(None) };
-        };
-        if !self.undo && (self.force || !state.is_only_control_plane(was)) {
-            return Ok(None);
-        }
+        let was = state.restorable_node(machine).filter(|_| !self.force);
+        let Some(place) = was.and_then(Node::placement) else { return Ok(None) };
         let is_elsewhere = self.cluster.as_ref().is_some_and(|cluster| *cluster != place.cluster)
             || self.pool.as_ref().is_some_and(|pool| *pool != place.pool)
             || self.name.as_ref().is_some_and(|name| *name != place.name);
-        match (is_elsewhere, self.undo) {
-            (false, _) => Ok(Some(was)),
-            (true, true) => Err(Refusal::invalid("undo", msg::undo_with_placement())),
-            (true, false) => Err(Refusal::NeedsForce(msg::was_only_control_plane(&place.name))),
-        }
+        if is_elsewhere { Err(Refusal::NeedsForce(msg::was_control_plane(&place.name))) } else { Ok(was) }
     }
 
     /// Checks that the machine's key and hardware facts still match what the user reviewed. Returns

@@ -26,7 +26,7 @@ pub struct RemovedNode {
     /// enrols again, it is told to stop its control plane.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub superseded: bool,
-    /// The node's full record, for as long as the removal can be undone.
+    /// The node's full record, if it was only forgotten, so that its machine is unchanged.
     #[serde(default, skip_serializing_if = "crate::is_default")]
     pub record: Option<Box<crate::record::Node>>,
 }

@@ -114,7 +114,7 @@ impl Report {
             state.refresh_if_exclusive(job.kind, &job.node);
         }
         if let Some(node) = state.nodes.get_mut(&self.node) {
-            node.tidy_jobs(context.now_ms);
+            node.tidy_jobs();
         }
         state.refresh_node(&self.node);
         Ok(())

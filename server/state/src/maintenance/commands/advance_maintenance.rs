@@ -1,11 +1,9 @@
 mod start_job;
 
+use std::collections::BTreeSet;
+
 use muster_cluster::{
     job::JobArgument,
-    maintenance::{
-        drain::{Drain, DrainedNode},
-        gates::NodeCheck,
-    },
     release::{EtcdStep, EtcdVerdict, VersionNumbers},
 };
 use serde::{Deserialize, Serialize};
@@ -14,10 +12,9 @@ use crate::{
     Change, ClusterId, NodeId, Reason, Refusal, State,
     command::{Publication, RemovalStep},
     disruption::Disruption,
-    limits,
     maintenance::record::{Cycle, Hold, Position, Purpose, Stage, StageEntry, Step},
     message::{Message, ToMessage, msg},
-    record::{Cluster, JobKind, JobKinds, Node},
+    record::{Cluster, JobKind, JobKinds},
     state::Context,
 };
 
@@ -60,6 +57,31 @@ pub enum MaintenanceMove {
         /// The job's input.
         argument: JobArgument,
     },
+    /// A node is given a job that Muster schedules by itself.
+    StartTask {
+        /// The node.
+        node: NodeId,
+        /// The kind of job.
+        kind: JobKind,
+        /// The number of earlier attempts that count towards the backoff of the next.
+        failures: u32,
+    },
+    /// A node is given the job that is its current step in an operation.
+    StartStep {
+        /// The node.
+        node: NodeId,
+        /// The kind of job.
+        kind: JobKind,
+    },
+    /// An operation continues without a node whose step has failed, or whose canary has.
+    LeaveOut {
+        /// The operation's number.
+        operation: u64,
+        /// The node.
+        node: NodeId,
+        /// The node's outcome.
+        why: Message,
+    },
     /// A node's maintenance cycle starts with a drain.
     StartCycle {
         /// The node.
@@ -75,8 +97,8 @@ pub enum MaintenanceMove {
     LeaveBehind(NodeId),
     /// The node takes over the unfinished cycle of a removed node that had its name.
     InheritCycle(NodeId),
-    /// The automatic patch that is due starts.
-    StartPatch,
+    /// These nodes get the OS updates of their pools.
+    StartPatch(BTreeSet<NodeId>),
     /// A node's removal takes a step.
     Remove {
         /// The node.
@@ -90,7 +112,8 @@ impl MaintenanceMove {
     /// Returns the node that the move concerns, if any.
     pub const fn node(&self) -> Option<&NodeId> {
         match self {
-            Self::EnterStage(_) | Self::EndRun | Self::StartPatch => None,
+            Self::EnterStage(_) | Self::EndRun | Self::StartPatch(_) => None,
+            Self::StartTask { node, .. } | Self::StartStep { node, .. } | Self::LeaveOut { node, .. } => Some(node),
             Self::StartJob { node, .. } | Self::StartCycle { node, .. } | Self::Remove { node, .. } => Some(node),
             Self::DrainAgain(node) | Self::Return(node) | Self::LeaveBehind(node) | Self::InheritCycle(node) => {
                 Some(node)
@@ -144,7 +167,10 @@ impl AdvanceMaintenance {
             }
             MaintenanceMove::LeaveBehind(node) => leave_behind(state, id, &node)?,
             MaintenanceMove::InheritCycle(node) => inherit_cycle(state, id, &node)?,
-            MaintenanceMove::StartPatch => state.start_automatic_patch(id)?,
+            MaintenanceMove::StartTask { node, kind, failures } => state.start_task(&node, kind, failures)?,
+            MaintenanceMove::StartStep { node, kind } => state.start_step_job(id, &node, kind)?,
+            MaintenanceMove::LeaveOut { operation, node, why } => state.leave_out(id, operation, &node, why)?,
+            MaintenanceMove::StartPatch(nodes) => state.start_automatic_patch(id, &nodes)?,
             MaintenanceMove::Remove { node, step } => state.advance_removal(id, &node, step, context)?,
         }
         // The moves of a batch have one timestamp, and a change of the cluster settles all its operations.
@@ -176,9 +202,10 @@ fn leave_behind(state: &mut State, cluster: &ClusterId, id: &NodeId) -> Result<(
         return require(false);
     };
     let is_tolerated = cluster.pool_of(node).is_some_and(|pool| state.failure_tolerance(cluster, pool) > 0);
-    let is_preparing =
-        cluster.needs_of(node).contains(JobKind::PrepareUpdate) && !own.cycle.as_ref().is_some_and(Cycle::is_active);
-    require((is_updating || is_preparing) && is_tolerated && !node.is_control_plane())?;
+    let needs = cluster.needs_of(node);
+    let is_before_drain = (needs.contains(JobKind::UpdateHost) || needs.contains(JobKind::PrepareUpdate))
+        && !own.cycle.as_ref().is_some_and(Cycle::is_active);
+    require((is_updating || is_before_drain) && is_tolerated && !node.is_control_plane())?;
     let number = rollout.number;
     let Some(node) = state.nodes.get_mut(id) else { return Ok(()) };
     (node.maintenance.skipped_in, node.maintenance.tolerated_failure) = (number, Some(failure));
@@ -346,57 +373,26 @@ fn start_cycle(state: &mut State, cluster_id: &ClusterId, id: &NodeId, purpose: 
     let hold = (purpose == Purpose::Drain).then(|| Hold { since_ms: now_ms, drain: drain.clone() });
     own.replace_cycle(Cycle { drain, now, hold, ..Cycle::new(purpose, Step::Draining, now_ms) });
     let required = (purpose == Purpose::Reboot && request.is_none()).then(msg::reboot_required);
-    let text = msg::drain_started(&describe_purpose(cluster, purpose), &required);
+    let text = msg::drain_started(&cluster.describe_purpose(purpose), &required);
     state.node_event(false, Reason::MaintenanceStarted, text, id);
     if purpose == Purpose::Update {
         state.begin_probe(id);
-    } else if purpose == Purpose::Patch {
-        state.begin_patch(id);
+    } else if let Purpose::Operation(kind) = purpose {
+        state.begin_step_cycle(id, kind);
     }
     state.refresh_node(id);
     Ok(())
 }
 
-/// Formats the maintenance purpose for the Node's annotation.
-fn describe_purpose(cluster: &Cluster, purpose: Purpose) -> Message {
-    let upgrade = cluster.maintenance.running().filter(|_| purpose == Purpose::Update);
-    upgrade.map_or_else(
-        || purpose.to_message(),
-        |upgrade| upgrade.generation().map_or_else(|| msg::upgrade_to(&upgrade.version()), |it| msg::generation(&it)),
-    )
-}
-
-impl State {
-    /// Returns the Nodes to drain, uncordon and verify in a cluster's next node sync, longest
-    /// waiting first.
-    pub fn node_sync(&self, cluster: &Cluster, now_ms: u64) -> Drain {
-        let cycles = self.nodes_of(&cluster.id).filter_map(|node| Some((node, node.maintenance.cycle.as_ref()?)));
-        let mut due: Vec<(&Node, &Cycle)> = cycles.filter(|(node, _)| self.is_in_sync(cluster, node, now_ms)).collect();
-        due.sort_by_key(|(_, cycle)| cycle.sync_ms.max(cycle.step_ms));
-        let at = |step| due.iter().filter(move |(_, cycle)| cycle.step == step).take(limits::SYNC_NODES_MAX);
-        let drained = |(node, cycle): &(&Node, &Cycle)| DrainedNode {
-            name: node.label(),
-            why: describe_purpose(cluster, cycle.purpose).to_string(),
-            options: cluster.drain_options(node, cycle),
-            is_first_sync: cycle.daemons.is_none(),
-        };
-        let check = |(node, cycle): &(&Node, &Cycle)| NodeCheck {
-            name: node.label(),
-            daemons: cycle.daemons.clone().or_else(|| (cycle.purpose != Purpose::Return).then(Vec::new)),
-            has_rebooted: cycle.boot_id.is_some(),
-            pods: cluster
-                .pool_of(node)
-                .into_iter()
-                .flat_map(|pool| pool.health_gate.pods.clone())
-                .chain(cycle.probe_selector())
-                .collect(),
-        };
-        Drain {
-            drain: at(Step::Draining).map(drained).collect(),
-            uncordon: at(Step::Uncordoning).map(|(node, _)| node.label()).collect(),
-            verify: at(Step::Verifying).map(check).collect(),
-            reads_leases: !cluster.maintenance.gate.leases.is_empty(),
-            workloads: cluster.gating_addons().flat_map(|addon| addon.content.workloads.clone()).collect(),
-        }
+impl Cluster {
+    /// Formats the maintenance purpose for the Node's annotation.
+    pub fn describe_purpose(&self, purpose: Purpose) -> Message {
+        let upgrade = self.maintenance.running().filter(|_| purpose == Purpose::Update);
+        upgrade.map_or_else(
+            || purpose.to_message(),
+            |upgrade| {
+                upgrade.generation().map_or_else(|| msg::upgrade_to(&upgrade.version()), |it| msg::generation(&it))
+            },
+        )
     }
 }

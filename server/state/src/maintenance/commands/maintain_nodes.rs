@@ -1,18 +1,22 @@
 use std::collections::BTreeSet;
 
-use muster_cluster::{enums::OsUpdates, maintenance::drain::DrainOptions};
+use muster_cluster::{
+    enums::OsUpdates,
+    maintenance::{drain::DrainOptions, upgrade::Target},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
+    conflict::NewWork,
     maintenance::{
         MAINTENANCE_JOB_KINDS,
         record::{Cycle, MaintenanceRequest, Purpose, Step},
     },
     message::{Message, msg},
-    operation::{Kind, job_work::why_refused},
-    record::{JobKind, Node},
+    operation::{Kind, steps::why_refused},
+    record::{Cluster, Node},
     state::Context,
 };
 
@@ -92,9 +96,9 @@ impl NodeAction {
         }
     }
 
-    /// Returns the job that the action runs on each node, if it is only that job.
-    fn job(self) -> Option<JobKind> {
-        self.kind()?.job()
+    /// Returns the kind of operation that the action starts, if that has steps.
+    fn kind_with_steps(self) -> Option<Kind> {
+        self.kind().filter(|kind| !kind.steps().is_empty())
     }
 }
 
@@ -118,7 +122,7 @@ impl MaintainNodes {
             let retries = self.action == NodeAction::Retry || self.repeats_failed_drain(node);
             if undrained.is_some() {
                 node.maintenance.request = undrained;
-            } else if self.action.job().is_none() && self.action.updates().is_none() {
+            } else if self.action.kind_with_steps().is_none() {
                 self.apply_to_node(
                     node,
                     cluster.maintenance.running().map_or(0, |upgrade| upgrade.number),
@@ -135,10 +139,7 @@ impl MaintainNodes {
             }
             state.refresh_node(id);
         }
-        match self.action.updates() {
-            Some(updates) => state.request_patch(&self.nodes, updates, &self.drain),
-            None => self.action.kind().into_iter().for_each(|kind| state.request_node_operations(kind, &self.nodes)),
-        }
+        self.request_operations(state);
         if self.now {
             state.expedite_requested_operations(&self.nodes);
         }
@@ -149,6 +150,17 @@ impl MaintainNodes {
             state.refresh_cluster(&cluster);
         }
         Ok(())
+    }
+
+    fn request_operations(&self, state: &mut State) {
+        if let Some(updates) = self.action.updates() {
+            state.request_patch(&self.nodes, Some(updates), &self.drain);
+        } else if let Some(kind) = self.action.kind_with_steps() {
+            let by_pool = |_: &State, cluster: &Cluster, node: &Node| (cluster.pool_index(node), Target::default());
+            state.request_steps(kind, &self.nodes, &self.drain, by_pool);
+        } else if let Some(kind) = self.action.kind() {
+            state.request_node_operations(kind, &self.nodes);
+        }
     }
 
     /// Returns the request for the node `id`, if this command reboots a control plane that cannot be
@@ -175,19 +187,23 @@ impl MaintainNodes {
         let is_at_job = node.attached.is_some() && node.maintenance_job().is_some_and(|job| job.kind.lock().is_some());
         let is_upgrades = |cycle: &Cycle| cycle.purpose == Purpose::Update && !cycle.is_ending();
         let is_known = MAINTENANCE_JOB_KINDS.iter().all(|kind| node.job_kinds.contains(*kind));
-        if let Some(kind) = self.action.job() {
+        if let Some(updates) = self.action.updates() {
+            return state.patch_refusal(cluster, node, updates);
+        } else if let Some(kind) = self.action.kind_with_steps() {
             return why_refused(cluster, node, kind);
+        }
+        if matches!(self.action, NodeAction::Drain | NodeAction::Reboot)
+            && let Some(why) = NewWork::Drain.refusal(cluster, Some(node))
+        {
+            return Some(why);
         }
         let is_queued = |purpose| own.request.as_ref().is_some_and(|request| request.purpose == purpose);
         let problem = match self.action {
-            NodeAction::Drain | NodeAction::Reboot if cluster.is_restoring() => msg::cluster_is_restored(),
             NodeAction::Retry if node.locked.is_some() => msg::locked_node_not_retried(),
             NodeAction::Retry if own.failure.is_none() => msg::no_failed_maintenance(),
             NodeAction::Retry => return None,
             NodeAction::Uncordon if own.removal.as_ref().is_some_and(|it| it.is_final) => msg::removal_is_final(),
-            NodeAction::Drain | NodeAction::Reboot | NodeAction::Skip if own.removal.is_some() => {
-                msg::removal_excludes_action()
-            }
+            NodeAction::Skip if own.removal.is_some() => msg::removal_excludes_action(),
             NodeAction::Skip if own.cycle.as_ref().is_some_and(|cycle| cycle.step == Step::Verifying) => return None,
             NodeAction::Skip if !is_upgraded => msg::cluster_not_upgrading(),
             NodeAction::Skip if node.is_control_plane() => msg::cannot_skip_control_plane(),
@@ -213,9 +229,7 @@ impl MaintainNodes {
                 msg::last_job_failed()
             }
             NodeAction::Reboot => state.why_etcd_must_run(cluster, node, &self.undrained_reboot(state, &node.id)?)?,
-            NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime => {
-                state.patch_refusal(cluster, node, self.action.updates()?)?
-            }
+            NodeAction::Patch | NodeAction::PatchSecurity | NodeAction::PatchRuntime => return None,
             NodeAction::Drain | NodeAction::Uncordon | NodeAction::RestartKubelet => return None,
         };
         Some(problem)

@@ -108,7 +108,7 @@ impl Cluster {
     }
 
     /// Returns the valid clearance of `node`, if it has one.
-    pub(crate) fn key_clearance(&self, node: &Node, now_ms: u64) -> Option<&KeyClearance> {
+    pub fn key_clearance(&self, node: &Node, now_ms: u64) -> Option<&KeyClearance> {
         let from_ms = self.maintenance.stage_ms().max(now_ms.saturating_sub(CLEARANCE_VALID_MS));
         self.maintenance.running()?.key_clearance.as_ref().filter(|it| it.node == node.id && it.at_ms >= from_ms)
     }
@@ -122,7 +122,7 @@ impl Cluster {
 
     /// Checks whether the running rollout changes the encryption keys of `node`, and has no
     /// clearance for that.
-    pub(crate) fn needs_key_check(&self, node: &Node, now_ms: u64) -> bool {
+    pub fn needs_key_check(&self, node: &Node, now_ms: u64) -> bool {
         let next = self.rolling_generation().and_then(|generation| generation.encryption_keys.as_ref());
         node.is_control_plane()
             && next.zip(node.preflight.as_ref()).is_some_and(|(next, report)| *next != report.encryption_keys)

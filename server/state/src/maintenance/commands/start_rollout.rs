@@ -5,6 +5,7 @@ use super::advance_maintenance::enter_stage;
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
     command::Publication,
+    conflict::{NewWork, OpenWork},
     limits,
     maintenance::record::{Purpose, Rollout, RolloutOptions, Stage},
     message::{Message, ToMessage, msg},
@@ -68,17 +69,19 @@ impl StartRollout {
         if let Some(release) = self.releases.iter().find(|release| !release.faults().is_empty()) {
             return Err(Refusal::invalid("releases", msg::invalid_release(&claim::word(&release.version))));
         }
-        if cluster.is_restoring() {
-            return Err(Refusal::invalid("cluster", msg::cluster_is_restored()));
+        let conflict = NewWork::Rollout.holder(cluster, None);
+        let refusal = |open: OpenWork| Err(Refusal::invalid("cluster", open.describe(cluster)));
+        if conflict == Some(OpenWork::Restore) {
+            return refusal(OpenWork::Restore);
         } else if cluster.configuration.rolled_back {
             return Err(Refusal::invalid("cluster", msg::apply_after_restore()));
         } else if let Some(node) = state.nodes_ahead(cluster).next() {
             return Err(Refusal::invalid("cluster", msg::records_older_than_cluster(&node.label())));
         }
         // kubeadm would render a controller manager that cannot sign with a bundle.
-        if let Some(problem) = cluster.unfinished_rotation() {
+        if let Some(rotation @ (OpenWork::RotationPass | OpenWork::StoppedRotation)) = conflict {
             let is_empty = self.releases.is_empty() && self.generations(state, cluster).is_empty();
-            return if is_empty { Ok(()) } else { Err(Refusal::invalid("cluster", problem)) };
+            return if is_empty { Ok(()) } else { refusal(rotation) };
         } else if self.is_running(cluster) {
             return Ok(());
         }
@@ -92,20 +95,18 @@ impl StartRollout {
         let is_at_work = |node: &&Node| {
             let own = &node.maintenance;
             let has_update = own.cycle.as_ref().is_some_and(|it| it.purpose == Purpose::Update && it.is_at_work());
-            node.maintenance_job()
-                .is_some_and(|job| !matches!(job.kind, JobKind::Reboot | JobKind::Patch) && !job.kind.prepares_update())
+            let is_of_rollout = |kind: JobKind| kind != JobKind::Reboot && !node.has_step_cycle_for(kind);
+            node.maintenance_job().is_some_and(|job| is_of_rollout(job.kind) && !job.kind.prepares_update())
                 || (has_update && own.failure.is_none())
         };
-        let busy = state.nodes_of(&cluster.id).find(is_at_work);
-        match (cluster.maintenance.running(), busy) {
-            (None, None) => Ok(()),
-            (None, Some(node)) => {
+        match (state.nodes_of(&cluster.id).find(is_at_work), cluster.maintenance.running()) {
+            (Some(_), Some(running)) => Err(Refusal::invalid("cluster", msg::rollout_in_progress(&running.target()))),
+            (Some(node), None) => {
                 let problem = msg::cancelled_upgrade_still_running(&node.label());
                 Err(Refusal::WrongPhase { phase: node.phase, problem })
             }
-            // A healthy upgrade is never abandoned as a side effect of another request.
-            (Some(running), None) if running.releases.is_empty() || state.has_failed_rollout(cluster) => Ok(()),
-            (Some(running), _) => Err(Refusal::invalid("cluster", msg::rollout_in_progress(&running.target()))),
+            // Another rollout may be the fix for an upgrade that has failed.
+            (None, _) => conflict.filter(|_| !state.has_failed_rollout(cluster)).map_or(Ok(()), refusal),
         }
     }
 

@@ -1,50 +1,37 @@
 //! Starts patches: at a user's request, and for pools with `osUpdates`.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::collections::BTreeSet;
 
 use muster_cluster::{
     artifact::{ArtifactKind, CONTAINERD, RUNC},
     enums::{OsUpdates, SoftwareSource},
-    maintenance::drain::DrainOptions,
+    maintenance::{drain::DrainOptions, patch::Patch, upgrade::Target},
 };
 
-use super::{Group, Patch, PatchStage};
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State,
+    conflict::NewWork,
     disruption::{Disruption, rules},
     maintenance::commands::advance_maintenance::require,
     message::{Message, msg},
-    operation::Kind,
-    record::{Cluster, JobKind, Node, StoredArtifact},
+    operation::{Kind, steps::why_refused},
+    record::{Cluster, Node, Operation, StoredArtifact},
 };
 
-/// The minimum time between a cluster's automatic patches. It is less than a day, so that a daily
-/// maintenance window never comes too early.
-const AUTOMATIC_INTERVAL_MS: u64 = 20 * 3_600_000;
-
-impl Node {
-    fn why_not_patchable(&self) -> Option<Message> {
-        let refusals: [(bool, fn() -> Message); 4] = [
-            (self.maintenance.removal.is_some(), msg::removal_excludes_action),
-            (!self.has_joined(), msg::node_not_joined),
-            (self.facts.runs_from_memory || self.facts.ephemeral_state, msg::diskless_not_patched),
-            (!self.job_kinds.contains(JobKind::Patch), msg::agent_too_old_to_reboot),
-        ];
-        refusals.into_iter().find_map(|(applies, why)| applies.then(why))
-    }
+fn why_not_patchable(cluster: &Cluster, node: &Node) -> Option<Message> {
+    let is_diskless = node.facts.runs_from_memory || node.facts.ephemeral_state;
+    why_refused(cluster, node, Kind::Patch).or_else(|| is_diskless.then(msg::diskless_not_patched))
 }
 
 impl State {
     /// Returns why a user cannot request these `updates` for `node`, if there is a reason.
     pub(crate) fn patch_refusal(&self, cluster: &Cluster, node: &Node, updates: OsUpdates) -> Option<Message> {
-        let other = self.patch_member(node).filter(|it| it.patch.is_automatic || it.group.updates != updates);
-        (cluster.is_restoring().then(msg::cluster_is_restored))
-            .or_else(|| node.why_not_patchable())
-            .or_else(|| node.maintenance.failure.is_some().then(msg::last_job_failed))
-            .or_else(|| other.map(|it| msg::other_patch_pending(&it.operation.id())))
+        let differs = |operation: &&Operation| {
+            let patch = operation.group_of(&node.id).and_then(|group| group.input.patch.as_ref());
+            operation.is_automatic || patch.is_some_and(|patch| patch.updates != updates)
+        };
+        let other = self.pending_patch(node).filter(differs);
+        why_not_patchable(cluster, node).or_else(|| other.map(|operation| msg::other_patch_pending(&operation.id())))
     }
 
     /// Returns the bundle of the Kubernetes version that `node` runs, if its runtime is from a bundle.
@@ -63,77 +50,50 @@ impl State {
             let is_bundled = |digest: &String| {
                 bundle.artifact.files.iter().any(|file| file.sha256 == *digest || file.uncompressed_sha256 == *digest)
             };
-            node.why_not_patchable().is_none() && !report.runtime_files.iter().all(is_bundled)
+            why_not_patchable(cluster, node).is_none() && !report.runtime_files.iter().all(is_bundled)
         })
     }
 
-    /// Records that the current command requests a patch of `nodes`.
-    pub(crate) fn request_patch(&mut self, nodes: &BTreeSet<NodeId>, updates: OsUpdates, drain: &DrainOptions) {
-        self.request_node_operations(Kind::Patch, nodes);
-        self.record_patches(&Patch { drain: drain.clone(), ..Patch::default() }, |_| updates);
+    /// Records that the current command requests a patch of `nodes`. Without `updates`, each gets those of its pool.
+    pub(crate) fn request_patch(&mut self, nodes: &BTreeSet<NodeId>, updates: Option<OsUpdates>, drain: &DrainOptions) {
+        self.request_steps(Kind::Patch, nodes, drain, |state, cluster, node| {
+            let updates = updates.or_else(|| Some(cluster.pool_of(node)?.os_updates)).unwrap_or_default();
+            let bundle = state.runtime_bundle(cluster, node).map(|stored| &stored.artifact);
+            let mut files = bundle.map(|bundle| bundle.named_files()).unwrap_or_default();
+            files.retain(|file| file.provides(CONTAINERD) || file.provides(RUNC));
+            let os = node.preflight.as_ref().map(|report| report.os.clone());
+            let bundle_name = bundle.map(|bundle| bundle.name.clone());
+            let key = (cluster.pool_index(node), os, node.facts.architecture.clone(), bundle_name);
+            (key, Target { files, patch: Some(Patch { updates, ..Patch::default() }), ..Target::default() })
+        });
     }
 
-    /// Gives each patch operation that the current command has opened a copy of `empty`, with its groups.
-    fn record_patches(&mut self, empty: &Patch, updates: impl Fn(&NodeId) -> OsUpdates) {
-        let requested = self.requested.iter().filter_map(|number| self.operation(*number));
-        let new = requested.filter(|operation| operation.kind == Kind::Patch && operation.patch.is_none());
-        let mut patches = BTreeMap::new();
-        for (operation, cluster) in new.filter_map(|it| Some((it, self.clusters.get(&it.cluster)?))) {
-            let (mut patch, mut indexes) = (empty.clone(), BTreeMap::new());
-            let mut nodes: Vec<_> = self.pending_nodes(operation).collect();
-            // The versions that the most outdated node resolves cover the other nodes best.
-            nodes.sort_by_cached_key(|node| {
-                let pending = node.preflight.as_ref().and_then(|it| it.pending_updates.get(updates(&node.id).word()));
-                (node.maintenance.cycle.is_some(), Reverse(pending.copied().unwrap_or(0)), node.label())
-            });
-            for node in nodes {
-                let bundle = self.runtime_bundle(cluster, node).map(|stored| &stored.artifact);
-                let os = node.preflight.as_ref().map(|report| &report.os);
-                let key = (cluster.pool_index(node), os, &node.facts.architecture, bundle.map(|it| &it.name));
-                let index = *indexes.entry((key, updates(&node.id))).or_insert_with(|| {
-                    let mut files = bundle.map(|bundle| bundle.named_files()).unwrap_or_default();
-                    files.retain(|file| file.provides(CONTAINERD) || file.provides(RUNC));
-                    patch.groups.push(Group { updates: updates(&node.id), files, ..Group::default() });
-                    patch.groups.len() - 1
-                });
-                patch.groups[index].candidates.push(node.id.clone());
-                patch.nodes.insert(node.id.clone(), (index, PatchStage::Download));
-            }
-            patches.insert(operation.number, Box::new(patch));
-        }
-        for operation in self.operations.values_mut().flatten().filter(|operation| operation.patch.is_none()) {
-            operation.patch = patches.remove(&operation.number);
-        }
+    /// Checks whether the pool of `node` has `osUpdates`, and a patch of the node would be accepted.
+    pub fn may_patch_automatically(&self, cluster: &Cluster, node: &Node) -> bool {
+        cluster.pool_of(node).is_some_and(|pool| pool.os_updates != OsUpdates::None)
+            && why_not_patchable(cluster, node).is_none()
+            && self.pending_patch(node).is_none()
     }
 
-    /// Returns the nodes whose automatic patch must start now, each with its updates.
-    pub(crate) fn due_patches(&self, cluster: &Cluster, now_ms: u64) -> BTreeMap<NodeId, OsUpdates> {
-        let record = &cluster.maintenance;
-        let is_time = record.patched_ms == 0 || now_ms.saturating_sub(record.patched_ms) >= AUTOMATIC_INTERVAL_MS;
-        let due = |node: &Node| {
-            let updates = cluster.pool_of(node)?.os_updates;
-            (updates != OsUpdates::None && node.why_not_patchable().is_none() && self.patch_member(node).is_none())
-                .then(|| (node.id.clone(), updates))
-        };
-        let mut rules = rules(Disruption::Evict, &[]);
-        if !is_time
-            || record.running().is_some()
-            || rules.any(|rule| self.violation(rule, cluster, None, now_ms).is_some())
-        {
-            return BTreeMap::new();
-        }
-        self.nodes_of(&cluster.id).filter_map(due).collect()
+    /// Checks whether open work and the disruption policy let Muster begin drains in the cluster without a user's request.
+    pub fn may_drain_automatically(&self, cluster: &Cluster, now_ms: u64) -> bool {
+        NewWork::AutomaticDrain.may_start(cluster, None)
+            && rules(Disruption::Evict, &[]).all(|rule| self.violation(rule, cluster, None, now_ms).is_none())
     }
 
-    /// Opens the operation for the cluster's [`Self::due_patches`].
-    pub(crate) fn start_automatic_patch(&mut self, id: &ClusterId) -> Result<(), Refusal> {
-        let due = self.due_patches(self.cluster(id)?, self.now_ms);
-        require(!due.is_empty())?;
-        self.request_operation(Kind::Patch, id, due.keys().cloned().collect());
-        let updates = |node: &NodeId| due.get(node).copied().unwrap_or_default();
-        self.record_patches(&Patch { is_automatic: true, ..Patch::default() }, updates);
+    /// Opens the operation that gives `nodes` the updates of their pools.
+    pub(crate) fn start_automatic_patch(&mut self, id: &ClusterId, nodes: &BTreeSet<NodeId>) -> Result<(), Refusal> {
+        let cluster = self.cluster(id)?;
+        let allowed =
+            self.nodes_of(id).filter(|it| nodes.contains(&it.id) && self.may_patch_automatically(cluster, it)).count();
+        require(!nodes.is_empty() && allowed == nodes.len())?;
+        require(self.may_drain_automatically(cluster, self.now_ms))?;
+        self.request_patch(nodes, None, &DrainOptions::default());
+        if let Some(operation) = self.operation_mut(id, self.last_operation) {
+            operation.is_automatic = true;
+        }
         self.cluster_mut(id)?.maintenance.patched_ms = self.now_ms;
-        self.event(false, Reason::MaintenanceRequested, msg::automatic_patch(&due.len()), Some(id.clone()), None);
+        self.event(false, Reason::MaintenanceRequested, msg::automatic_patch(&nodes.len()), Some(id.clone()), None);
         self.record_maintenance_progress(id);
         Ok(())
     }

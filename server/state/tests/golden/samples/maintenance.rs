@@ -17,7 +17,7 @@ use muster_state::{
     },
     maintenance::record::{Cycle, MaintenanceRequest, Position, Purpose, Stage, Step},
     operation::Kind,
-    record::{Operation, Outcome, Target},
+    record::{Group, JobKind, Operation, OperationStep, Outcome, StepProgress, Target},
 };
 
 use super::plain;
@@ -119,13 +119,21 @@ pub(super) fn replies() -> Vec<(&'static str, Reply)> {
 pub(super) fn add_to(world: &mut World) {
     world.done(upgrade(&["v1.37.0"]));
     world.done(steer(MaintenanceAction::Pause));
-    let target =
-        Target { name: "w1".into(), since_ms: 1, is_urgent: true, outcome: Some(Outcome::Failed("gone".into())) };
+    let target = Target {
+        name: "w1".into(),
+        since_ms: 1,
+        is_urgent: true,
+        outcome: Some(Outcome::Failed("gone".into())),
+        group: 1,
+        steps: vec![OperationStep::Job(JobKind::Inspect), OperationStep::Cycle(JobKind::Reboot)],
+        progress: StepProgress::Failed("gone".into()),
+    };
     world.state.last_operation += 1;
     let all = world.state.operations.get_mut(&"c1".into()).expect("the upgrade");
     let (number, outcome, targets) =
         (world.state.last_operation, target.outcome.clone(), [("n1".into(), target)].into());
-    all.push(Operation { number, kind: Kind::Reboot, targets, outcome, ..all[0].clone() });
+    let groups = vec![Group::default(), Group { resolved_by: Some("n1".into()), ..Group::default() }];
+    all.push(Operation { number, kind: Kind::Reboot, targets, outcome, groups, ..all[0].clone() });
     let last = Cycle::new(Purpose::Drain, Step::Held, world.now_ms);
     let own = &mut world.state.nodes.values_mut().next().expect("a node").maintenance;
     (own.request, own.last) = (

@@ -1,15 +1,17 @@
 //! What Muster knows about a simulated cluster, and the planner's input that follows from it.
 
+use muster_planner::maintenance::{
+    Activity, Agent, Etcd, Exemption, Health, NodeView, PoolView, RolloutView, UpdateResult, View, passes::UPGRADE,
+};
 use muster_state::{
     command::RemovalStep,
     disruption::{Availability, Override, PoolUsage, Readiness, Rule},
     maintenance::{
-        self as planner, Activity, Agent, CycleView, Etcd, Exemption, Health, PoolView, Progress, RolloutView,
-        UpdateResult, View,
-        passes::UPGRADE,
+        self, CycleView, Progress,
         record::{Purpose, Stage, Step},
     },
     record::{JobKind, Role},
+    removal,
 };
 
 #[derive(Debug, Default)]
@@ -113,16 +115,17 @@ impl Cluster {
             leases_renewed: self.leases_renewed,
             addons_ready: self.addons_ready,
             pools,
-            machines,
+            nodes: machines,
+            ..View::default()
         }
     }
 
-    fn machine(&self, at: usize, it: &Machine) -> planner::Machine {
+    fn machine(&self, at: usize, it: &Machine) -> NodeView {
         let is_other_stopped = self.machines.iter().enumerate().any(|(other, it)| other != at && super::is_stopped(it));
         let is_blocked = it.control_plane && (it.has_blocking_peer || is_other_stopped);
         let required = (it.wants_reboot && self.stage.is_none() && it.cycle.is_none())
-            .then_some(planner::Request { purpose: Purpose::Reboot, overrides: &[] });
-        let request = it.request.map(|Request { purpose, now }| planner::Request {
+            .then_some(maintenance::Request { purpose: Purpose::Reboot, overrides: &[] });
+        let request = it.request.map(|Request { purpose, now }| maintenance::Request {
             purpose,
             overrides: if now { &[Override::Now] } else { &[Override::Requested] },
         });
@@ -140,7 +143,7 @@ impl Cluster {
         ];
         let health = [(it.degraded, Health::BlocksAll), (it.unsafe_to_drain, Health::BlocksDrain)];
         let exemption = [(it.may_repair, Exemption::All), (it.ignores_addons, Exemption::Addons)];
-        planner::Machine {
+        NodeView {
             domain: 0,
             agent: if it.able { Agent::Ready } else { Agent::Unable },
             availability: select(availability).next().unwrap_or_default(),
@@ -154,9 +157,9 @@ impl Cluster {
             request: request.or(required),
             cycle: it.cycle.map(|(purpose, step)| cycle(it, purpose, step)),
             leaving: it.leaving.map(|leaving| match leaving {
-                Leaving::Allowed => planner::Leaving::Allowed,
-                Leaving::Waiting => planner::Leaving::Waiting,
-                Leaving::Due => planner::Leaving::Due(RemovalStep::Finish),
+                Leaving::Allowed => removal::Leaving::Allowed,
+                Leaving::Waiting => removal::Leaving::Waiting,
+                Leaving::Due => removal::Leaving::Due(RemovalStep::Finish),
             }),
             pool: it.pool,
             role: if it.control_plane { Role::ControlPlane } else { Role::Worker },
@@ -164,6 +167,9 @@ impl Cluster {
             serves_dns: false,
             needs_key_check: false,
             may_download_late: it.may_download_late && it.able,
+            restarts_kubelet: false,
+            step_canary: None,
+            left_out: None,
             task: None,
             recovery: None,
         }
@@ -176,7 +182,7 @@ fn cycle(it: &Machine, purpose: Purpose, step: Step) -> CycleView {
         Purpose::Update | Purpose::Reboot => Some(JobKind::Reboot),
         Purpose::Remove if it.control_plane => Some(JobKind::LeaveControlPlane),
         Purpose::Remove => Some(JobKind::Decommission),
-        Purpose::Patch => Some(JobKind::Patch),
+        Purpose::Operation(_) => Some(JobKind::Patch),
         Purpose::Drain | Purpose::Return => None,
     };
     let has_job = matches!(step, Step::Drained | Step::Working);

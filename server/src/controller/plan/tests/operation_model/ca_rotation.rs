@@ -5,7 +5,7 @@ use muster_proto::admin::v1::RotateClusterCaRequest;
 use muster_state::{
     ca_rotation::record::{KeyPair, RotationOptions, RotationPass},
     command::{LockNode, NewKeys, Publication, RenewIdentity, RotateClusterCa, RotationAction},
-    record::Identity,
+    record::{Identity, Outcome},
     testing::mk_hello,
 };
 
@@ -72,8 +72,8 @@ fn generate(cluster: &Cluster, key: SigningKey, serial: impl std::fmt::Display) 
     KeyPair { public, private: sealed() }
 }
 
-pub(super) fn rotations() -> [Vec<Op>; 4] {
-    [vec![NEXT], vec![NEXT, Op::Settle, NEXT], vec![UNDO], vec![COMPROMISED]]
+pub(super) fn rotations() -> [Vec<Op>; 5] {
+    [vec![NEXT], vec![Op::RotateCaUnattended], vec![NEXT, Op::Settle, NEXT], vec![UNDO], vec![COMPROMISED]]
 }
 
 impl Model {
@@ -88,10 +88,9 @@ impl Model {
         StrandedNodes::find(&self.world.state, self.cluster(), &names, until)
     }
 
-    pub(super) fn rotate_ca(&mut self, mode: Mode) {
-        let (serial, cluster) = (self.next_serial(), self.cluster());
-        let request = RotateClusterCaRequest { mode: mode.into(), ..RotateClusterCaRequest::default() };
-        let Ok(Intent { action, keys, until, .. }) = Intent::new(cluster, &request) else { return };
+    pub(super) fn rotate_ca(&mut self, request: &RotateClusterCaRequest) {
+        let (serial, cluster, mode) = (self.next_serial(), self.cluster(), request.mode());
+        let Ok(Intent { action, keys, until, .. }) = Intent::new(cluster, request) else { return };
         let keys = keys.into_iter().map(|key| (key, generate(cluster, key, serial))).collect();
         let action =
             action.unwrap_or(RotationAction::Begin { keys, cross_signed: String::new(), certificate_key: sealed() });
@@ -344,4 +343,30 @@ fn workers_that_have_missed_a_rotation_do_not_wait_for_each_others_maintenance()
     let fail = |at| [Op::Inject(at, Fault::FailingJob), Op::Reboot(at, Urgency::Now), Op::Tick(8)];
     let model = run(&[&fail(WORKER)[..], &fail(WORKER + 2), &[COMPROMISED, Op::Settle]].concat()).recover();
     assert!(model.with_first_ca().is_empty(), "{}", model.describe());
+}
+
+#[test]
+fn rotation_is_one_operation_that_stops_for_its_confirmation_unless_that_was_given_in_advance() {
+    let outcomes = |model: &Model| {
+        let all = model.world.state.operations.values().flatten();
+        let rotations = all.filter(|it| it.kind == muster_state::operation::Kind::CaRotation);
+        Vec::from_iter(rotations.map(|it| it.outcome.as_ref().map(|it| matches!(it, Outcome::Succeeded(_)))))
+    };
+    let mut model = run(&[NEXT, Op::Settle]);
+    assert_eq!(outcomes(&model), [None]);
+    assert!(model.printed().contains("until you confirm"), "{}", model.printed());
+    model.run_ops(&[NEXT, Op::Settle]);
+    for model in [
+        model,
+        run(&[
+            Op::RotateCaUnattended,
+            Op::Tick(3),
+            Op::ChangeLeader,
+            Op::Tick(1),
+            Op::Deliver(Delivery::Twice),
+            Op::Settle,
+        ]),
+    ] {
+        assert_eq!((outcomes(&model), model.cluster().rotation_pass()), (vec![Some(true)], None));
+    }
 }

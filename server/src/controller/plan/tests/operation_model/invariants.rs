@@ -152,7 +152,7 @@ pub(super) struct NodeMemory {
 
 impl NodeMemory {
     fn request(&self, purpose: Purpose) -> Option<Urgency> {
-        let patch = self.patch.filter(|_| purpose == Purpose::Patch);
+        let patch = self.patch.filter(|_| purpose == Purpose::Operation(muster_state::operation::Kind::Patch));
         self.requests.iter().filter(|it| it.0 == purpose).map(|it| it.1).max().or(patch)
     }
 }

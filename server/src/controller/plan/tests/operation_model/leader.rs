@@ -10,13 +10,13 @@ use muster_cluster::{
         upgrade::{EtcdStatus, Inspection},
     },
 };
+use muster_planner::maintenance::Wait;
 use muster_state::{
     command::{
         BeginSnapshot, KeyCheck, ObserveEtcdData, ObserveNodes, RecordAutomaticPlan, RecordDrain, RecordHealth,
         RecordInspection, RecordKeyCheck, RecordLabels, RecordNodeDeletion, RecordPublication, RecordSettings,
         StartRollout,
     },
-    maintenance::Wait,
     record::{ApiNode, ClusterHealth, Condition, SnapshotKey},
 };
 use strum::VariantArray as _;
@@ -231,7 +231,7 @@ impl Model {
 
     fn maintain(&mut self) {
         let (state, cluster, started_ms) = (&self.world.state, self.world.cluster.clone(), self.world.now_ms);
-        let Some(due) = state.plan_maintenance(self.cluster(), started_ms) else { return };
+        let Some(due) = muster_planner::maintenance::plan(state, self.cluster(), started_ms) else { return };
         let key_check = due.plan.key_check.map(|at| {
             let result = match encryption::check_update(state, self.cluster(), due.nodes[at]) {
                 KeyCheck::Cleared(removed) => self.scan(&removed),
@@ -255,7 +255,7 @@ impl Model {
 
     fn drain(&mut self) {
         let started_ms = self.world.now_ms;
-        let sync = self.world.state.node_sync(self.cluster(), started_ms);
+        let sync = muster_planner::maintenance::node_sync(&self.world.state, self.cluster(), started_ms);
         let cordoned_by_muster = self.data.cordons.iter().cloned().collect();
         self.data.cordons.extend(sync.drain.iter().map(|node| node.name.clone()));
         self.data.cordons.retain(|name| !sync.uncordon.contains(name));

@@ -98,11 +98,11 @@ impl Model {
                 (machine.runs_from_memory && machine.disk.has_joined && !self.is_etcd_member(at), Op::Wipe(at)),
             ]);
             let state = &self.world.state;
-            let wait = state.removal_wait(node).map(|why| why.to_string()).unwrap_or_default();
+            let wait = muster_planner::removal::wait(state, node).map(|why| why.to_string()).unwrap_or_default();
             let offers_cancellation = wait.contains("only voter") && wait.contains("muster node uncordon");
             all.push((offers_cancellation && self.has_control_plane_without_member(), Op::Uncordon(at)));
             for operation in state.pending_operations(node).filter(|it| it.kind.job().is_some()) {
-                let has_failed = state.target_status(operation, node).is_some_and(|(_, has_failed)| has_failed);
+                let has_failed = operation.targets[&node.id].has_failed_job();
                 all.push((has_failed, Op::RetryOperation(operation.number)));
             }
         }
@@ -122,7 +122,7 @@ impl Model {
     /// that a join or a rollout waits for.
     fn unblock_cluster(&mut self) {
         let (state, cluster) = (&self.world.state, self.cluster());
-        let progress = state.restore_progress(cluster, self.world.now_ms);
+        let progress = muster_planner::restore::progress(state, cluster, self.world.now_ms);
         // Muster renews no certificates on a control plane that a removal has stopped.
         let can_return = |host: &&Machine| !(host.disk.has_left && host.disk.certificates == Certificates::Expired);
         let is_lost =

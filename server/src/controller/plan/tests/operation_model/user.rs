@@ -12,6 +12,7 @@ use muster_cluster::{
     maintenance::drain::DrainOptions,
     release::Release,
 };
+use muster_proto::admin::v1::RotateClusterCaRequest;
 use muster_state::{
     NewFleet,
     command::{
@@ -103,6 +104,8 @@ pub(super) enum Op {
     Renew(Urgency),
     /// Starts the next passes of a CA rotation, and confirms the plan.
     RotateCa(Mode),
+    /// Starts or continues a CA rotation, and confirms all its passes in advance.
+    RotateCaUnattended,
     /// Ages the certificates of one control plane, or of all.
     Age(Option<usize>, Certificates),
     LoseCa(usize),
@@ -258,6 +261,12 @@ impl Model {
         }
         self.history.push(op);
         self.catch_up(op);
+        self.dispatch(op);
+        self.configure();
+        self.check_data();
+    }
+
+    fn dispatch(&mut self, op: Op) {
         let cluster = self.world.cluster.clone();
         match op {
             Op::Apply(edit) => self.apply_edit(edit),
@@ -291,7 +300,10 @@ impl Model {
             Op::SlowBoots => self.boot_ticks = SLOW_BOOT_TICKS,
             Op::DelayObservations => self.observation_lag = LAG_TICKS,
             Op::Renew(urgency) => self.renew(urgency),
-            Op::RotateCa(mode) => self.rotate_ca(mode),
+            Op::RotateCa(mode) => self.rotate_ca(&RotateClusterCaRequest { mode: mode.into(), ..Default::default() }),
+            Op::RotateCaUnattended => {
+                self.rotate_ca(&RotateClusterCaRequest { confirm_all_passes: true, ..Default::default() })
+            }
             Op::Age(only, certificates) => self.age(only, certificates),
             Op::ExpireKubelet(at) => self.machines[at].disk.kubelet_expired = self.machines[at].disk.has_joined,
             Op::LoseCa(at) => self.machines[at].disk.lacks_ca = self.machines[at].disk.has_joined,
@@ -322,8 +334,6 @@ impl Model {
             Op::Tick(ticks) => (0..ticks).for_each(|_| self.tick()),
             Op::Settle => self.settle(),
         }
-        self.configure();
-        self.check_data();
     }
 
     /// Delivers the observations that precede `op`. They stay late only for faults and for power commands.

@@ -38,7 +38,7 @@ pub(super) fn resume_from_backup(state: &mut State, new: &NodeId, old: &NodeId) 
 }
 
 /// Merges a machine's new enrolment with the record of a removed node. Returns that node's ID.
-pub(super) fn undo_removal(state: &mut State, new: &NodeId, mut former: Node) -> NodeId {
+pub(super) fn restore_forgotten(state: &mut State, new: &NodeId, mut former: Node) -> NodeId {
     let (id, cluster) = (former.id.clone(), control_plane_cluster(&former));
     // Other pending machines may have enrolled with those keys since the removal.
     former.identity.previous.retain(|key| state.node_of_key(key).is_none());

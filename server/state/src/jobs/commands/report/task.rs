@@ -43,7 +43,10 @@ pub(super) fn apply(state: &mut State, job: &Job, outcome: &JobOutcome) {
         (_, JobOutcome::Succeeded { summary, .. }) if job.kind == JobKind::ReconcileControlPlane => {
             state.record_machine_check(&cluster, job, summary);
         }
-        _ => emit_job_finished(state, job),
+        _ => {
+            state.record_step_job(job);
+            emit_job_finished(state, job);
+        }
     }
 }
 

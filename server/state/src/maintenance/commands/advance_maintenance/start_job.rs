@@ -24,21 +24,8 @@ pub(super) fn apply(
 ) -> Result<(), Refusal> {
     let (cluster, node, now_ms) = (state.cluster(cluster_id)?, state.node(id)?, state.now_ms);
     require(why_unable(node, kind).is_none())?;
-    if kind == JobKind::RenewCertificates {
-        require(state.needs_renewal(node, now_ms))?;
-        return state.start_renewal(id, &[], None).map(drop);
-    } else if kind == JobKind::ReconcileControlPlane {
-        return state.start_ca_repair(id);
-    } else if kind == JobKind::ReissueKubeletCertificate {
-        return state.start_kubelet_repair(id);
-    } else if kind.updates_pki() {
+    if kind.updates_pki() {
         return state.start_rotation_job(cluster_id, id, kind);
-    } else if kind == JobKind::ImportImages {
-        return state.start_import(id);
-    } else if kind == JobKind::PreparePatch {
-        return state.start_patch_download(id);
-    } else if state.pending_operations(node).any(|operation| operation.kind.job() == Some(kind)) {
-        return state.start_operation_job(id, kind);
     }
     require(node.maintenance_job().is_none() && node.maintenance.failure.is_none())?;
     let Some(overrides) = check(state, cluster, node, kind, &argument) else { return require(false) };
@@ -97,10 +84,12 @@ fn check(
             *argument == cluster.removal_argument(kind) && state.may_run_removal_job(cluster, node, kind, is_drained),
         );
     }
+    if let Some(work) = node.maintenance.cycle.as_ref().and_then(|it| it.work.as_ref()).filter(|it| it.job == kind) {
+        return started(is_drained && *argument == work.argument);
+    }
     let target = argument.update_target()?;
     if cycle.is_some() {
-        let is_current = kind != JobKind::Patch || *argument == node.patch_argument();
-        return started(is_drained && is_current && kind != JobKind::Reboot);
+        return started(is_drained && kind != JobKind::Reboot);
     }
     let rollout = cluster.maintenance.running().filter(|_| node.maintenance.removal.is_none())?;
     if kind == JobKind::RepairControlPlane {

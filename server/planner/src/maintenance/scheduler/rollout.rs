@@ -1,16 +1,18 @@
 //! Plans a rollout from its list of passes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::Planner;
-use crate::{
+use muster_state::{
     disruption::{Disruption, Override, Rule},
-    maintenance::{
-        Activity, Agent, Etcd, Exemption, Health, Machine, Move, RolloutView, UpdateResult, Wait,
-        passes::{Gate, Nodes, Pass},
-        record::{Purpose, Stage, Step},
-    },
+    maintenance::record::{Purpose, Stage, Step},
     record::JobKind,
+};
+
+use super::Scheduler;
+use crate::maintenance::{
+    Activity, Agent, DnsView, Etcd, Exemption, Health, Move, NodeView, RolloutView, UpdateResult, Wait,
+    canary::{CanaryGroup, Trial},
+    passes::{Gate, Nodes, Pass},
 };
 
 /// The number of batches of `maxUnavailable` workers that a pool prepares ahead of its drains. With 2,
@@ -35,13 +37,13 @@ enum Verdict {
 }
 
 impl Pass {
-    fn includes(&self, machine: &Machine) -> bool {
+    fn includes(&self, machine: &NodeView) -> bool {
         self.job.is_some_and(|job| machine.needs.contains(job))
             && (self.nodes != Nodes::ControlPlanes || machine.is_control_plane())
     }
 }
 
-impl<'a> Planner<'a> {
+impl<'a> Scheduler<'a> {
     /// Plans the jobs of the current stage's passes, and those that late nodes have missed.
     pub(super) fn roll_out(&mut self, rollout: &RolloutView) -> Option<Next> {
         if rollout.has_node_ahead {
@@ -83,7 +85,7 @@ impl<'a> Planner<'a> {
         self.passes_gate(Purpose::Update, Exemption::None).then_some(Next::Move(Move::EndRun))
     }
 
-    fn pending(&self, pass: &Pass) -> impl Iterator<Item = (usize, &'a Machine)> + use<'a> {
+    fn pending(&self, pass: &Pass) -> impl Iterator<Item = (usize, &'a NodeView)> + use<'a> {
         let pass = *pass;
         self.machines().filter(move |(_, it)| pass.includes(it))
     }
@@ -91,7 +93,7 @@ impl<'a> Planner<'a> {
     /// Returns for each machine, by index, whether its binaries wait for the rollout to come closer.
     fn deferred_downloads(&self) -> Vec<bool> {
         let mut queues = BTreeMap::new();
-        let is_deferred = |it: &Machine| {
+        let is_deferred = |it: &NodeView| {
             let may_wait = it.may_download_late && it.activity == Activity::Idle && !it.is_updating();
             let is_busy = it.is_in_cycle() || it.request.is_some() || it.leaving.is_some();
             if is_busy || it.agent != Agent::Ready || !it.needs.contains(JobKind::UpdateKubelet) {
@@ -104,7 +106,7 @@ impl<'a> Planner<'a> {
             *place += 1;
             may_wait && *place > self.view.pools[it.pool].usage.budget.max(1).saturating_mul(BATCHES_AHEAD)
         };
-        self.view.machines.iter().map(is_deferred).collect()
+        self.view.nodes.iter().map(is_deferred).collect()
     }
 
     /// Plans the jobs of a pass that drains no node. Returns `true` if no node needs the job now.
@@ -135,19 +137,17 @@ impl<'a> Planner<'a> {
         let is_sequential = pass.nodes == Nodes::ControlPlanes;
         let is_running = self.machines().any(|(_, it)| it.activity == Activity::Running(job));
         // A control plane that joined late must accept a new configuration before another runs it.
-        let is_unchecked = |it: &Machine| it.is_control_plane() && it.needs.contains(JobKind::PrepareUpdate);
+        let is_unchecked = |it: &NodeView| it.is_control_plane() && it.needs.contains(JobKind::PrepareUpdate);
         let is_held = rollout.publishes() && self.machines().any(|(_, it)| is_unchecked(it));
         if (is_sequential && (is_running || is_held)) || !self.is_scheduled(rollout.overrides) {
             return false;
         }
         let next = self.pending(pass).take(if is_sequential { 1 } else { usize::MAX });
         // Without an overlap, a machine's cycle cannot end before it has the new keys.
-        let is_free = |it: &Machine| !it.is_at_work() || (job.updates_pki() && it.exemption == Exemption::All);
+        let is_free = |it: &NodeView| !it.is_at_work() || (job.updates_pki() && it.exemption == Exemption::All);
         for (at, machine) in next.filter(|(_, it)| !it.needs.contains(JobKind::PrepareUpdate) && is_free(it)) {
             if machine.health == Health::BlocksAll && pass.disruption == Some(Disruption::RestartControlPlane) {
                 self.wait(Wait::Unhealthy(at));
-            } else if let Some(other) = self.busy_dns_peer(at, job) {
-                self.wait(Wait::Job(other));
             } else {
                 self.start_job(at, job, rollout.overrides);
             }
@@ -155,35 +155,23 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Returns another machine that runs `job`, if both it and the one at index `at` serve DNS. A kubelet's restart
-    /// takes its replica out of service.
-    fn busy_dns_peer(&self, at: usize, job: JobKind) -> Option<usize> {
-        let is_busy = |(other, it): &(usize, &Machine)| {
-            *other != at
-                && it.serves_dns
-                && it.agent == Agent::Ready
-                && (self.moved[*other] || it.activity == Activity::Running(job))
-        };
-        self.view.machines[at].serves_dns.then(|| self.machines().find(is_busy))?.map(|(other, _)| other)
-    }
-
     /// Plans the jobs of a pass with [`Nodes::CanariesFirst`].
     fn run_canaries_first(&mut self, pass: &Pass, job: JobKind, overrides: &[Override]) {
-        let proven: BTreeSet<usize> =
-            self.machines().filter(|(_, it)| it.proves_host_settings).map(|(_, it)| it.pool).collect();
-        let mut has_canary =
-            self.machines().any(|(_, it)| it.activity == Activity::Running(job) && !proven.contains(&it.pool));
         let mut pending: Vec<_> =
             self.pending(pass).filter(|(_, it)| it.activity == Activity::Idle && !it.is_at_work()).collect();
         // The settings may be what an unhealthy control plane lacks, and the others wait for its etcd member.
         pending.sort_by_key(|(_, it)| (it.is_control_plane(), it.exemption != Exemption::All));
         for (at, machine) in pending {
-            let is_canary = !proven.contains(&machine.pool);
-            if is_canary && has_canary {
+            let group = CanaryGroup::HostSettings(machine.pool);
+            // Pools may have the same settings, so their canaries take turns.
+            let is_admitted = |pool| self.canaries.trial(CanaryGroup::HostSettings(pool)).admits_node();
+            if self.canaries.trial(group) != Trial::Passed && !(0..self.pools.len()).all(is_admitted) {
                 self.wait(Wait::Canary(machine.pool));
             } else if !self.moved[at] {
                 self.start_job(at, job, overrides);
-                has_canary |= is_canary && self.moved[at];
+                if self.moved[at] {
+                    self.canaries.observe(group, Trial::Running);
+                }
             }
         }
     }
@@ -191,15 +179,15 @@ impl<'a> Planner<'a> {
     /// Plans the maintenance cycles of a pass that drains its nodes.
     pub(super) fn start_update_cycles(&mut self, pass: Pass) {
         let overrides: &[Override] = self.view.rollout.as_ref().map_or(&[], |rollout| rollout.overrides);
-        let is_ready = |it: &Machine| it.request.is_none() && !it.needs.contains(JobKind::PrepareUpdate);
+        let is_ready = |it: &NodeView| it.request.is_none() && !it.needs.contains(JobKind::PrepareUpdate);
         for (at, _) in self.idle_machines().filter(|(_, it)| pass.includes(it) && is_ready(it)) {
             if self.is_scheduled(overrides) {
                 self.start_cycle(at, Purpose::Update, overrides);
             }
         }
         for (at, pool) in self.view.pools.iter().enumerate() {
-            let is_left = |it: &&Machine| it.result == UpdateResult::LeftBehind && it.step() == Some(Step::Held);
-            let left = self.view.machines.iter().filter(|it| it.pool == at).filter(is_left);
+            let is_left = |it: &&NodeView| it.result == UpdateResult::LeftBehind && it.step() == Some(Step::Held);
+            let left = self.view.nodes.iter().filter(|it| it.pool == at).filter(is_left);
             if self.plan.waits.contains(&Wait::Budget(at)) && left.count() >= pool.usage.budget as usize {
                 self.wait(Wait::LeftBehind(at));
             }
@@ -218,12 +206,16 @@ impl<'a> Planner<'a> {
                 Etcd::Unknown | Etcd::Unhealthy => Wait::Etcd,
             },
             Gate::Schedule if self.is_scheduled(rollout.overrides) => return Verdict::Open,
-            Gate::Cluster
-                if self.is_scheduled(rollout.overrides) && self.passes_gate(Purpose::Update, Exemption::None) =>
-            {
-                return Verdict::Open;
+            Gate::Schedule => return Verdict::Closed,
+            Gate::Cluster => {
+                if !self.is_scheduled(rollout.overrides) || !self.passes_gate(Purpose::Update, Exemption::None) {
+                    return Verdict::Closed;
+                } else if self.view.dns == DnsView::Spread {
+                    return Verdict::Open;
+                }
+                self.plan.sync = true;
+                Wait::Dns
             }
-            Gate::Schedule | Gate::Cluster => return Verdict::Closed,
             Gate::Snapshot if rollout.has_snapshot => return Verdict::Open,
             Gate::Snapshot => Wait::Snapshot,
             Gate::Settings if rollout.settings_kept => return Verdict::Open,
@@ -248,6 +240,7 @@ impl<'a> Planner<'a> {
 
 impl RolloutView {
     /// Checks whether the current run applies a configuration generation, which ends with its publication.
+    #[must_use]
     pub fn publishes(&self) -> bool {
         self.passes.iter().any(|(_, pass)| pass.gate == Some(Gate::Published))
     }

@@ -1,8 +1,6 @@
-//! The lists of passes that make up upgrades, configuration changes and renewals. Only the planner reads
-//! them, so they can change without a new state version.
+//! The lists of passes that make up upgrades, configuration changes and CA rotations.
 
-use super::record::Stage;
-use crate::{disruption::Disruption, record::JobKind};
+use muster_state::{disruption::Disruption, maintenance::record::Stage, record::JobKind};
 
 /// One job on a set of nodes, followed by a gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +38,7 @@ pub enum Gate {
     Preconditions,
     /// The policy would let a control plane restart, as far as pauses and windows are concerned.
     Schedule,
-    /// The cluster gate holds. While a rollout waits here, that also requires DNS replicas on several Nodes.
+    /// The cluster gate and the DNS gate hold.
     Cluster,
     /// An etcd snapshot has been taken.
     Snapshot,
@@ -54,7 +52,7 @@ pub enum Gate {
 
 impl Pass {
     /// Creates a pass that runs `job` on `nodes` without draining them.
-    pub const fn new(nodes: Nodes, job: JobKind) -> Self {
+    const fn new(nodes: Nodes, job: JobKind) -> Self {
         Self { nodes, job: Some(job), disruption: Disruption::of(job), gate: None, includes_late_nodes: false }
     }
 
@@ -114,18 +112,3 @@ pub const CA_ROTATION: &[(Stage, Pass)] = &[
     (Stage::Kubelets, Pass::new(Nodes::All, JobKind::UpdateKubeletPki).with_late_nodes()),
     (Stage::Publish, Pass::wait_for(Gate::Published)),
 ];
-
-/// The only pass of a certificate renewal. It has no stage, so it can run while a rollout is stopped.
-pub const RENEWAL: Pass = Pass::new(Nodes::All, JobKind::RenewCertificates);
-
-/// The only pass of the repair of CAs that kubeadm has dropped from kubeconfigs.
-pub const CA_REPAIR: Pass = Pass::new(Nodes::All, JobKind::ReconcileControlPlane);
-
-/// The only pass of the import of a replaced bundle's images.
-pub const IMAGE_IMPORT: Pass = Pass::new(Nodes::All, JobKind::ImportImages);
-
-/// The only pass of the repair of a kubelet that has no valid client certificate.
-pub const KUBELET_REPAIR: Pass = Pass::new(Nodes::All, JobKind::ReissueKubeletCertificate);
-
-/// The first pass of a patch. The second is a maintenance cycle with the job `patch`.
-pub const PATCH_DOWNLOAD: Pass = Pass::new(Nodes::All, JobKind::PreparePatch);

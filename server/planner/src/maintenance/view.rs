@@ -1,16 +1,22 @@
 //! The planner's input and output types. Machines are identified by their index in
-//! [`View::machines`], and pools by their index in [`View::pools`].
+//! [`View::nodes`], and pools by their index in [`View::pools`].
 
 use muster_cluster::JobKinds;
-
-use super::{
-    passes::Pass,
-    record::{Purpose, Stage, Step},
-};
-use crate::{
+use muster_state::{
+    Message,
     command::RemovalStep,
     disruption::{Availability, Override, PoolUsage, Readiness, Rule},
-    record::{JobKind, Role},
+    maintenance::{
+        CycleView, Progress, Request,
+        record::{Purpose, Stage, Step},
+    },
+    record::{JobKind, Node, Role},
+    removal::Leaving,
+};
+
+use super::{
+    canary::{Canaries, Membership},
+    passes::Pass,
 };
 
 /// The maintenance planner's input: a summary of one cluster.
@@ -30,7 +36,23 @@ pub struct View {
     /// The cluster's pools.
     pub pools: Vec<PoolView>,
     /// The cluster's machines.
-    pub machines: Vec<Machine>,
+    pub nodes: Vec<NodeView>,
+    /// How far the canaries of the operations' steps have come.
+    pub canaries: Canaries,
+    /// What is known about the DNS replicas.
+    pub dns: DnsView,
+}
+
+/// What is known about the DNS replicas, for the jobs that restart a kubelet without a drain.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DnsView {
+    /// No node sync has shown them since that work began.
+    Unknown,
+    /// A replica must move to another Node, or is starting.
+    Moving,
+    /// They are spread as far as is possible, or no work needs that.
+    #[default]
+    Spread,
 }
 
 /// The planner's summary of one pool.
@@ -92,7 +114,7 @@ pub enum Etcd {
 /// The planner's summary of one machine.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "independent observations")]
-pub struct Machine {
+pub struct NodeView {
     /// The index of the machine's pool in [`View::pools`].
     pub pool: usize,
     /// The number of the machine's maintenance domain.
@@ -120,8 +142,10 @@ pub struct Machine {
     /// Whether the machine has applied its pool's host settings in the rollout's current run, has
     /// none of its own, and stays in that pool.
     pub proves_host_settings: bool,
-    /// Whether the machine runs a DNS replica. Known only during a CA rotation.
+    /// Whether the machine runs a DNS replica. Known only while work needs the DNS gate.
     pub serves_dns: bool,
+    /// Whether the machine has a job that restarts its kubelet.
+    pub restarts_kubelet: bool,
     /// Whether the leader must check the change of this control plane's encryption keys before its
     /// update.
     pub needs_key_check: bool,
@@ -132,6 +156,10 @@ pub struct Machine {
     pub request: Option<Request>,
     /// The machine's maintenance cycle, if one is in progress.
     pub cycle: Option<CycleView>,
+    /// The machine's part in the group of the operation's step for which its cycle runs or is requested.
+    pub step_canary: Option<Membership>,
+    /// The number of an operation that continues without the machine, and the machine's outcome.
+    pub left_out: Option<(u64, Message)>,
     /// The job that the machine needs outside the rollout, if any.
     pub task: Option<Task>,
     /// The work that may bring this control plane back, if it is down.
@@ -149,6 +177,16 @@ pub enum Agent {
     Joining,
     /// The machine is disconnected, locked or has not joined, or its agent is too old.
     Unable,
+}
+
+impl Agent {
+    pub(super) fn of(node: &Node) -> Self {
+        match node.why_unable() {
+            None => Self::Ready,
+            Some(_) if !node.has_joined() && (!node.has_stopped() || node.is_returning()) => Self::Joining,
+            Some(_) => Self::Unable,
+        }
+    }
 }
 
 /// What a cluster's conditions allow on one machine.
@@ -196,49 +234,29 @@ pub enum UpdateResult {
     LeftBehind,
 }
 
-/// The planner's summary of a maintenance cycle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CycleView {
-    /// The reason for the cycle.
-    pub purpose: Purpose,
-    /// The job that follows the drain, if any.
-    pub job: Option<JobKind>,
-    /// The current step.
-    pub step: Step,
-    /// What the step has reached.
-    pub progress: Progress,
-    /// Whether the cycle continues even if another machine has failed or the cluster gate is closed.
-    pub is_urgent: bool,
-}
-
-/// What the current step of a maintenance cycle has reached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
-    /// The step is in progress, or is suspended if it is a drain.
-    Pending,
-    /// Pods are being evicted.
-    Evicting,
-    /// Pods are being evicted, and that is taking unusually long.
-    Slow,
-    /// The update waits for the result of a probe Pod.
-    AwaitsProbe,
-    /// The machine was drained so long ago that it may have Pods again.
-    Stale,
-    /// The other etcd members have not all responded since this control plane was drained.
-    AwaitsEtcd,
-    /// The job may start, or the machine is healthy again after its reboot.
-    Ready,
-}
-
 /// A job that a machine needs outside the rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {
-    /// The pass that the job belongs to.
-    pub pass: Pass,
+    /// The kind of job.
+    pub job: JobKind,
+    /// What asks for it.
+    pub origin: TaskOrigin,
     /// The job's overrides of the disruption policy.
     pub overrides: Vec<Override>,
     /// The time by which the job is needed, in Unix milliseconds. Earlier tasks start first.
     pub deadline_ms: u64,
+}
+
+/// What asks for a [`Task`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TaskOrigin {
+    /// Muster itself.
+    Background {
+        /// The number of earlier attempts that count towards the backoff of the next.
+        failures: u32,
+    },
+    /// The current step of an operation.
+    Step,
 }
 
 /// Work on a control plane that is down: the job `repair-control-plane`, or a reboot without a drain.
@@ -252,28 +270,6 @@ pub struct Recovery {
     pub must_wait: bool,
 }
 
-/// The planner's summary of a machine's removal.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Leaving {
-    /// The machine may be drained, and then be given the first job of its removal.
-    Allowed,
-    /// The removal cannot continue now.
-    Waiting,
-    /// The control plane has lost its etcd member, or the reset has failed before, so the reset is due.
-    ResetDue,
-    /// This step is due. No budget or health gate applies to it, because the machine is already down.
-    Due(RemovalStep),
-}
-
-/// The planner's summary of a drain, reboot or removal that has not begun.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Request {
-    /// The purpose of the maintenance cycle that the request starts.
-    pub purpose: Purpose,
-    /// The overrides of the disruption policy. Empty for a reboot that the machine reports as required.
-    pub overrides: &'static [Override],
-}
-
 /// An action that the planner has decided to take now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Move {
@@ -283,6 +279,10 @@ pub enum Move {
     EndRun,
     /// The machine is given a job.
     StartJob(usize, JobKind),
+    /// The machine is given its [`NodeView::task`].
+    StartTask(usize),
+    /// An operation continues without the machine: see [`NodeView::left_out`].
+    LeaveOut(usize),
     /// The machine's maintenance cycle starts with a drain.
     StartCycle(usize, Purpose),
     /// The machine is drained again before its job, because it may have new Pods.
@@ -342,6 +342,8 @@ pub enum Wait {
     Leases,
     /// Muster has not yet confirmed that the add-ons are ready.
     Addons,
+    /// A kubelet restarts only once the DNS replicas are known to be spread.
+    Dns,
     /// The cluster's only control-plane node must wait until the kubelets of all workers are
     /// updated.
     Workers(usize),
@@ -384,28 +386,33 @@ pub struct Plan {
     pub key_check: Option<usize>,
 }
 
-impl Machine {
+impl NodeView {
     /// Checks whether the machine is a control-plane node.
+    #[must_use]
     pub fn is_control_plane(&self) -> bool {
         self.role == Role::ControlPlane
     }
 
     /// Returns the current step of the machine's maintenance cycle, if it has one.
+    #[must_use]
     pub fn step(&self) -> Option<Step> {
         self.cycle.map(|cycle| cycle.step)
     }
 
     /// Checks whether the machine is in a cycle that will finish without user action.
+    #[must_use]
     pub fn is_in_cycle(&self) -> bool {
         self.step().is_some_and(|step| step != Step::Held)
     }
 
     /// Checks whether the machine's job has begun, and the machine is not yet known to be healthy again.
+    #[must_use]
     pub fn is_at_work(&self) -> bool {
         matches!(self.step(), Some(Step::Working | Step::Returning))
     }
 
     /// Checks whether the machine is in a cycle of the rollout.
+    #[must_use]
     pub fn is_updating(&self) -> bool {
         self.cycle.is_some_and(|cycle| cycle.purpose == Purpose::Update)
     }

@@ -1,50 +1,78 @@
-//! The maintenance planner: a pure function that chooses a cluster's next moves. It runs on the leader,
-//! never while a command is applied.
+//! The scheduler: a pure function that chooses a cluster's next moves.
 //!
-//! It proposes only what the disruption policy allows, and adds these health gates:
+//! It proposes only what the disruption policy allows, and adds these rules for all work:
 //!
 //! - Control planes that are down are repaired before anything else starts.
 //! - A failure stops all new maintenance, unless the pool tolerates it.
-//! - In each pool, a canary is updated before the other machines.
+//! - In each group, a canary goes before the other machines.
 //! - No drain starts and no control plane restarts until the cluster gate holds.
+//! - No kubelet restarts without a drain until the DNS gate holds.
 
 mod rollout;
 
 use std::collections::BTreeSet;
 
-use super::{
-    Activity, Agent, Exemption, Health, Leaving, Machine, Move, Plan, PoolView, Progress, Task, UpdateResult, View,
-    Wait,
-    record::{Purpose, Step},
-};
-use crate::{
-    disruption::{Disruption, Override, Rule, rules},
+use muster_state::{
+    command::RemovalStep,
+    disruption::{Disruption, Override, Readiness, Rule, rules},
+    maintenance::{
+        Progress,
+        record::{Purpose, Step},
+    },
     record::JobKind,
-    removal::RemovalStep,
+    removal::Leaving,
 };
 
-/// How far the first machine of a pool has come in the rollout.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Canary {
-    /// No machine is being updated, except those whose drain is slow.
-    None,
-    /// A machine is being drained.
-    Draining,
-    /// A machine has been given its job.
-    Updating,
-    /// A machine has been updated and has passed its health gates, so the others can follow in batches.
-    Passed,
-}
+use super::{
+    Activity, Agent, DnsView, Exemption, Health, Move, NodeView, Plan, PoolView, Task, UpdateResult, View, Wait,
+    canary::{Canaries, CanaryGroup, Membership, Trial},
+    dns,
+};
 
-impl Canary {
-    fn of(machine: &Machine) -> Self {
-        match (machine.is_updating(), machine.result == UpdateResult::Updated) {
-            (false, true) => Self::Passed,
-            (true, is_updated) if is_updated || machine.is_at_work() => Self::Updating,
-            (true, _) if !machine.has(Progress::Slow) => Self::Draining,
-            _ => Self::None,
+impl NodeView {
+    /// Returns the machine's part in the group of a cycle with this purpose, if that has a canary.
+    fn canary(&self, purpose: Purpose) -> Option<Membership> {
+        match purpose {
+            Purpose::Update => Some(Membership { group: CanaryGroup::Kubelets(self.pool), is_candidate: true }),
+            Purpose::Operation(_) => self.step_canary,
+            Purpose::Reboot | Purpose::Drain | Purpose::Remove | Purpose::Return => None,
         }
     }
+
+    /// Returns the group of the machine's current cycle, if that has a canary.
+    fn cycle_group(&self) -> Option<CanaryGroup> {
+        Some(self.canary(self.cycle?.purpose)?.group)
+    }
+
+    /// Returns the group of the rollout's pass that has failed on the machine, if its pool may tolerate that.
+    fn failed_group(&self) -> Option<CanaryGroup> {
+        let is_before = |job| self.needs.contains(job) && !self.is_in_cycle();
+        if self.is_control_plane() || self.leaving.is_some() {
+            None
+        } else if is_before(JobKind::UpdateHost) {
+            Some(CanaryGroup::HostSettings(self.pool))
+        } else {
+            (self.is_updating() || is_before(JobKind::PrepareUpdate)).then_some(CanaryGroup::Kubelets(self.pool))
+        }
+    }
+}
+
+/// Adds the canaries of the rollout to those of the operations.
+fn observe_canaries(view: &View) -> Canaries {
+    let mut canaries = view.canaries.clone();
+    for node in &view.nodes {
+        if let Some(cycle) = node.cycle.filter(|_| node.is_updating()) {
+            canaries.observe(CanaryGroup::Kubelets(node.pool), Trial::of_cycle(cycle, node.agent));
+        } else if node.result == UpdateResult::Updated {
+            canaries.observe(CanaryGroup::Kubelets(node.pool), Trial::Passed);
+        }
+        if node.proves_host_settings {
+            canaries.observe(CanaryGroup::HostSettings(node.pool), Trial::Passed);
+        } else if node.activity == Activity::Running(JobKind::UpdateHost) {
+            canaries.observe(CanaryGroup::HostSettings(node.pool), Trial::Running);
+        }
+    }
+    canaries
 }
 
 /// What the plan so far does to the control planes.
@@ -56,15 +84,17 @@ enum Restart {
     Planned,
 }
 
-struct Planner<'a> {
+struct Scheduler<'a> {
     view: &'a View,
     plan: Plan,
     /// The pools as they are after the moves so far.
     pools: Vec<PoolView>,
     /// The maintenance domains that have a machine in maintenance after the moves so far.
     busy_domains: BTreeSet<usize>,
-    canaries: Vec<Canary>,
+    canaries: Canaries,
     restart: Restart,
+    /// The machines whose kubelets the moves so far restart.
+    kubelet_restarts: BTreeSet<usize>,
     has_failure: bool,
     /// Whether a control plane is in a cycle that will finish without user action.
     has_control_plane_cycle: bool,
@@ -74,54 +104,54 @@ struct Planner<'a> {
 
 /// Plans the next maintenance moves. The state machine checks each one again, so any of them can be
 /// applied late, twice or not at all.
-pub fn plan(view: &View) -> Plan {
-    let mut planner = Planner::new(view);
-    planner.start_tasks();
+#[must_use]
+pub fn schedule(view: &View) -> Plan {
+    let mut scheduler = Scheduler::new(view);
+    scheduler.leave_out();
+    scheduler.start_tasks();
     if view.violations.contains(&Rule::DataChanged) {
         // Not even a cordon changes, because the Nodes may not be those of the records.
-        planner.recover_data();
-        return planner.plan;
+        scheduler.plan.sync = false;
+        scheduler.recover_data();
+        return scheduler.plan;
     }
     // Watch the Leases even before anything waits for them, so that the wait overlaps with others.
-    planner.plan.sync = !view.leases_renewed;
-    planner.tolerate_failures();
-    let is_recovering = planner.recover();
-    (0..view.machines.len()).for_each(|at| planner.continue_machine(at));
+    scheduler.plan.sync |= !view.leases_renewed;
+    scheduler.tolerate_failures();
+    let is_recovering = scheduler.recover();
+    (0..view.nodes.len()).for_each(|at| scheduler.continue_machine(at));
     if !is_recovering {
-        let next = view.rollout.as_ref().and_then(|rollout| planner.roll_out(rollout));
+        let next = view.rollout.as_ref().and_then(|rollout| scheduler.roll_out(rollout));
         // When a rollout ends, skipped machines count against their budgets again.
         if next != Some(rollout::Next::Move(Move::EndRun)) {
-            planner.start_requested_cycles();
+            scheduler.start_requested_cycles();
         }
         match next {
-            Some(rollout::Next::Cycles(pass)) => planner.start_update_cycles(pass),
+            Some(rollout::Next::Cycles(pass)) => scheduler.start_update_cycles(pass),
             // This comes last, because the other moves are valid only in the current stage.
-            Some(rollout::Next::Move(next)) => planner.plan.moves.push(next),
+            Some(rollout::Next::Move(next)) => scheduler.plan.moves.push(next),
             None => {}
         }
     }
-    planner.plan.waits.sort_unstable();
-    planner.plan.waits.dedup();
-    planner.plan
+    scheduler.plan.waits.sort_unstable();
+    scheduler.plan.waits.dedup();
+    scheduler.plan
 }
 
-impl<'a> Planner<'a> {
+impl<'a> Scheduler<'a> {
     fn new(view: &'a View) -> Self {
-        let mut canaries = vec![Canary::None; view.pools.len()];
-        for machine in &view.machines {
-            canaries[machine.pool] = canaries[machine.pool].max(Canary::of(machine));
-        }
-        let busy = view.machines.iter().filter(|it| it.availability.holds_slot());
+        let busy = view.nodes.iter().filter(|it| it.availability.holds_slot());
         Self {
             view,
             busy_domains: busy.map(|it| it.domain).collect(),
             plan: Plan::default(),
             pools: view.pools.clone(),
-            canaries,
+            canaries: observe_canaries(view),
             restart: Restart::None,
+            kubelet_restarts: BTreeSet::new(),
             has_failure: false,
-            has_control_plane_cycle: view.machines.iter().any(|it| it.is_control_plane() && it.is_in_cycle()),
-            moved: vec![false; view.machines.len()],
+            has_control_plane_cycle: view.nodes.iter().any(|it| it.is_control_plane() && it.is_in_cycle()),
+            moved: vec![false; view.nodes.len()],
         }
     }
 
@@ -134,14 +164,14 @@ impl<'a> Planner<'a> {
         self.plan.moves.push(next);
     }
 
-    fn machines(&self) -> impl Iterator<Item = (usize, &'a Machine)> + use<'a> {
-        self.view.machines.iter().enumerate()
+    fn machines(&self) -> impl Iterator<Item = (usize, &'a NodeView)> + use<'a> {
+        self.view.nodes.iter().enumerate()
     }
 
     /// Returns the first rule of the policy that `disruption` would violate on the machine at index
     /// `at`, after the moves so far.
     fn violation(&self, at: usize, disruption: Disruption, overrides: &[Override]) -> Option<Rule> {
-        let (view, machine) = (self.view, &self.view.machines[at]);
+        let (view, machine) = (self.view, &self.view.nodes[at]);
         let is_violated = |rule: Rule| match (rule, machine.is_control_plane()) {
             (Rule::Domain, _) => self.busy_domains.iter().any(|domain| *domain != machine.domain),
             (Rule::LastNode, _) => {
@@ -151,7 +181,7 @@ impl<'a> Planner<'a> {
             (Rule::Budget, true) => self.has_control_plane_cycle,
             (Rule::Exclusion, true) => self.restart == Restart::Planned,
             (Rule::Drains, true) => {
-                view.machines.iter().any(|it| it.has(Progress::Evicting))
+                view.nodes.iter().any(|it| it.has(Progress::Evicting))
                     || self.plan.moves.iter().any(|it| matches!(it, Move::DrainAgain(_) | Move::StartCycle(..)))
             }
             (_, true) => false,
@@ -163,7 +193,7 @@ impl<'a> Planner<'a> {
 
     /// Records that the machine at index `at` waits for `rule`.
     fn wait_for(&mut self, rule: Rule, at: usize) {
-        let machine = &self.view.machines[at];
+        let machine = &self.view.nodes[at];
         self.wait(match rule {
             Rule::Restore | Rule::DataChanged | Rule::Pause => Wait::Paused,
             Rule::Window => Wait::Window,
@@ -201,15 +231,20 @@ impl<'a> Planner<'a> {
         false
     }
 
-    /// Leaves failed workers behind while their pools tolerate that. Any other failure stops new maintenance.
+    /// Ends the work of operations on the machines that they continue without.
+    fn leave_out(&mut self) {
+        for (at, _) in self.machines().filter(|(_, machine)| machine.left_out.is_some()) {
+            self.push(at, Move::LeaveOut(at));
+        }
+    }
+
+    /// Leaves the rollout's failed workers behind while their pools tolerate that. Any other failure stops new
+    /// maintenance.
     fn tolerate_failures(&mut self) {
-        for (at, machine) in self.machines().filter(|(_, it)| it.activity == Activity::Failed) {
-            let tolerance = &mut self.pools[machine.pool].tolerance;
-            let is_preparing = machine.needs.contains(JobKind::PrepareUpdate) && !machine.is_in_cycle();
-            let is_tolerable =
-                (machine.is_updating() || is_preparing) && !machine.is_control_plane() && machine.leaving.is_none();
-            if is_tolerable && self.canaries[machine.pool] == Canary::Passed && *tolerance > 0 {
-                *tolerance -= 1;
+        for (at, machine) in self.machines().filter(|(_, it)| it.activity == Activity::Failed && it.left_out.is_none())
+        {
+            let trial = machine.failed_group().map_or(Trial::Untried, |group| self.canaries.trial(group));
+            if trial.tolerates_failure(&mut self.pools[machine.pool].tolerance) {
                 self.push(at, Move::LeaveBehind(at));
             } else {
                 self.has_failure = true;
@@ -217,27 +252,64 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Starts the jobs outside the rollout that the policy allows. Neither the rollout's failures nor a
-    /// health gate hold them back, because they may be the cure.
+    /// Starts the jobs outside the rollout that the policy allows. Neither the rollout's failures nor the
+    /// cluster gate hold them back, because they may be the cure.
     fn start_tasks(&mut self) {
         let mut due: Vec<(usize, &Task)> =
             self.machines().filter_map(|(at, it)| Some((at, it.task.as_ref()?))).collect();
         due.sort_by_key(|(_, task)| task.deadline_ms);
         for (at, task) in due {
-            let is_allowed = task.pass.disruption.is_none_or(|it| self.violation(at, it, &task.overrides).is_none());
-            if let Some(kind) = task.pass.job.filter(|_| is_allowed && !self.moved[at]) {
-                self.occupy(at, kind);
-                self.push(at, Move::StartJob(at, kind));
+            let violation = Disruption::of(task.job).and_then(|it| self.violation(at, it, &task.overrides));
+            if !self.moved[at] && violation.is_none() && self.passes_dns_gate(at, task.job, &task.overrides) {
+                self.occupy(at, task.job);
+                self.push(at, Move::StartTask(at));
             }
         }
     }
 
+    /// Checks the DNS gate for a job without a drain, and records the reason for waiting if it is closed.
+    fn passes_dns_gate(&mut self, at: usize, job: JobKind, overrides: &[Override]) -> bool {
+        let machine = &self.view.nodes[at];
+        // A replica on a Node that is not Ready serves nobody.
+        if !dns::concerns(job) || machine.readiness == Readiness::NotReady {
+            return true;
+        }
+        let is_urgent = overrides.contains(&Override::Now) || overrides.contains(&Override::Repair);
+        let must_wait = match self.view.dns {
+            DnsView::Unknown => true,
+            DnsView::Moving => machine.serves_dns,
+            DnsView::Spread => false,
+        };
+        if must_wait && !is_urgent {
+            self.plan.sync = true;
+            self.wait(Wait::Dns);
+        } else if let Some(other) = machine.serves_dns.then(|| self.restarting_dns_node()).flatten() {
+            self.wait(Wait::Job(other));
+        } else {
+            return true;
+        }
+        false
+    }
+
+    /// Returns a machine that serves DNS, and whose kubelet restarts after the moves so far.
+    fn restarting_dns_node(&self) -> Option<usize> {
+        let restarts = |(at, machine): &(usize, &NodeView)| {
+            machine.serves_dns
+                && machine.agent == Agent::Ready
+                && (machine.restarts_kubelet || self.kubelet_restarts.contains(at))
+        };
+        self.machines().find(restarts).map(|(at, _)| at)
+    }
+
     /// Counts a job that this plan starts.
     fn occupy(&mut self, at: usize, kind: JobKind) {
-        let machine = &self.view.machines[at];
+        let machine = &self.view.nodes[at];
         if Disruption::of(kind).is_some() {
             self.pools[machine.pool].usage.occupy(machine.availability);
             self.busy_domains.insert(machine.domain);
+        }
+        if dns::concerns(kind) {
+            self.kubelet_restarts.insert(at);
         }
         if machine.is_control_plane() && kind.lock().is_some() {
             self.restart = Restart::Planned;
@@ -247,7 +319,7 @@ impl<'a> Planner<'a> {
     /// Plans a job of this kind for the machine at index `at` if it may start now. Otherwise records the
     /// reason for waiting.
     fn start_job(&mut self, at: usize, kind: JobKind, overrides: &[Override]) {
-        let machine = &self.view.machines[at];
+        let machine = &self.view.nodes[at];
         let cycle = machine.cycle.filter(|cycle| cycle.job == Some(kind));
         // The rollout continues once a leaving machine is gone.
         if machine.activity != Activity::Idle || self.moved[at] || (machine.leaving.is_some() && cycle.is_none()) {
@@ -274,9 +346,9 @@ impl<'a> Planner<'a> {
             // This comes last, so that nothing else delays the job after the check.
             (self.restart, self.plan.key_check) = (Restart::Reserved, Some(at));
             self.wait(Wait::KeyCheck(at));
-        } else {
-            if machine.is_updating() {
-                self.canaries[machine.pool] = self.canaries[machine.pool].max(Canary::Updating);
+        } else if cycle.is_some() || self.passes_dns_gate(at, kind, overrides) {
+            if let Some(group) = machine.cycle_group() {
+                self.canaries.observe(group, Trial::Running);
             }
             self.occupy(at, kind);
             self.push(at, Move::StartJob(at, kind));
@@ -315,7 +387,7 @@ impl<'a> Planner<'a> {
 
     /// Continues the maintenance that has already started on one machine.
     fn continue_machine(&mut self, at: usize) {
-        let machine = &self.view.machines[at];
+        let machine = &self.view.nodes[at];
         if self.moved[at] {
             return;
         }
@@ -334,7 +406,7 @@ impl<'a> Planner<'a> {
             Some(Leaving::Waiting | Leaving::Allowed) | None => {}
         }
         let Some(cycle) = machine.cycle else { return };
-        let awaits_canary = machine.is_updating() && self.canaries[machine.pool] == Canary::Updating;
+        let awaits_canary = machine.cycle_group().is_some_and(|group| self.canaries.trial(group) == Trial::Running);
         match cycle.step {
             Step::Draining if machine.activity == Activity::Failed => {}
             Step::Draining if self.view.violations.contains(&Rule::Restore) => self.wait(Wait::Paused),
@@ -369,7 +441,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the machines that could start a maintenance cycle.
-    fn idle_machines(&self) -> impl Iterator<Item = (usize, &'a Machine)> + use<'a> {
+    fn idle_machines(&self) -> impl Iterator<Item = (usize, &'a NodeView)> + use<'a> {
         self.machines().filter(|(_, it)| !it.is_in_cycle() && it.activity == Activity::Idle)
     }
 
@@ -387,46 +459,63 @@ impl<'a> Planner<'a> {
     /// Starts a maintenance cycle on the machine at index `at` if the policy and the health gates allow
     /// it. Otherwise records the reason for waiting.
     fn start_cycle(&mut self, at: usize, purpose: Purpose, overrides: &[Override]) {
-        let machine = &self.view.machines[at];
-        let (is_urgent, has_job) = (overrides.contains(&Override::Now), purpose != Purpose::Drain);
-        let (is_update, is_worker) = (purpose == Purpose::Update, !machine.is_control_plane());
+        let machine = &self.view.nodes[at];
+        let is_urgent = overrides.contains(&Override::Now);
         if self.moved[at] || machine.leaving == Some(Leaving::Waiting) {
             return;
-        } else if has_job && machine.agent != Agent::Ready {
-            return self.wait(Wait::Unable(at));
-        } else if machine.health != Health::Healthy && !is_urgent {
-            return self.wait(Wait::Unhealthy(at));
-        } else if is_update && is_worker && matches!(self.canaries[machine.pool], Canary::Draining | Canary::Updating) {
-            return self.wait(Wait::Canary(machine.pool));
+        } else if let Some(wait) = self.why_machine_cannot_begin(at, purpose, overrides) {
+            return self.wait(wait);
         }
-        let awaits_peers = machine.violations.iter().any(|rule| matches!(rule, Rule::Exclusion | Rule::Quorum));
-        let needs_sync = is_worker && !self.view.has_fresh_sync && !is_urgent;
+        let needs_sync = !machine.is_control_plane() && !self.view.has_fresh_sync && !is_urgent;
         self.plan.sync |= needs_sync;
         if let Some(rule) = self.violation(at, Disruption::Evict, overrides) {
-            return self.wait_for(rule, at);
+            self.wait_for(rule, at);
         } else if needs_sync {
-            return self.wait(Wait::Sync);
-        } else if has_job && !is_urgent && awaits_peers {
-            // The machine would stay drained until its job is allowed.
-            return self.wait(Wait::ControlPlanes(at));
-        } else if is_update && !is_worker && machine.exemption != Exemption::All && self.workers_go_first() {
-            return self.wait(Wait::Workers(at));
-        } else if !is_urgent && !self.passes_gate(purpose, machine.exemption) {
-            return;
+            self.wait(Wait::Sync);
+        } else if let Some(wait) = self.why_control_plane_waits(at, purpose, overrides) {
+            self.wait(wait);
+        } else if is_urgent || self.passes_gate(purpose, machine.exemption) {
+            self.has_control_plane_cycle |= machine.is_control_plane();
+            self.pools[machine.pool].usage.drain(machine.availability);
+            self.busy_domains.insert(machine.domain);
+            if let Some(member) = machine.canary(purpose) {
+                self.canaries.observe(member.group, Trial::Draining);
+            }
+            self.push(at, Move::StartCycle(at, purpose));
         }
-        self.has_control_plane_cycle |= !is_worker;
-        self.pools[machine.pool].usage.drain(machine.availability);
-        self.busy_domains.insert(machine.domain);
-        if is_update {
-            self.canaries[machine.pool] = self.canaries[machine.pool].max(Canary::Draining);
+    }
+
+    /// Returns why the machine's agent, its health or its canary holds back a cycle.
+    fn why_machine_cannot_begin(&self, at: usize, purpose: Purpose, overrides: &[Override]) -> Option<Wait> {
+        let machine = &self.view.nodes[at];
+        // The policy already takes a rollout's control planes one at a time, and explains that better.
+        let canary = machine.canary(purpose).filter(|_| purpose != Purpose::Update || !machine.is_control_plane());
+        if purpose != Purpose::Drain && machine.agent != Agent::Ready {
+            Some(Wait::Unable(at))
+        } else if machine.health != Health::Healthy && !overrides.contains(&Override::Now) {
+            Some(Wait::Unhealthy(at))
+        } else {
+            canary.filter(|member| !self.canaries.admit(*member)).map(|_| Wait::Canary(machine.pool))
         }
-        self.push(at, Move::StartCycle(at, purpose));
+    }
+
+    /// Returns why a control plane is not drained yet, although the policy allows it.
+    fn why_control_plane_waits(&self, at: usize, purpose: Purpose, overrides: &[Override]) -> Option<Wait> {
+        let machine = &self.view.nodes[at];
+        let awaits_peers = machine.violations.iter().any(|rule| matches!(rule, Rule::Exclusion | Rule::Quorum));
+        // The machine would stay drained until its job is allowed.
+        if awaits_peers && purpose != Purpose::Drain && !overrides.contains(&Override::Now) {
+            return Some(Wait::ControlPlanes(at));
+        }
+        let may_go_last =
+            purpose == Purpose::Update && machine.is_control_plane() && machine.exemption != Exemption::All;
+        (may_go_last && self.workers_go_first()).then_some(Wait::Workers(at))
     }
 
     /// Checks whether the workers must be updated first. This applies if the cluster has only one
     /// control-plane node, because evicted Pods cannot be replaced while that node restarts.
     fn workers_go_first(&self) -> bool {
-        let is_pending = |it: &Machine| it.needs.contains(JobKind::UpdateKubelet) || it.is_updating();
+        let is_pending = |it: &NodeView| it.needs.contains(JobKind::UpdateKubelet) || it.is_updating();
         let control_planes = self.machines().filter(|(_, it)| it.is_control_plane() && it.agent != Agent::Joining);
         control_planes.count() == 1 && self.machines().any(|(_, it)| !it.is_control_plane() && is_pending(it))
     }
