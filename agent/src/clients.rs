@@ -12,8 +12,8 @@ pub(crate) mod upload;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use muster_cluster::Cause;
-use muster_cluster::etcd::EtcdReport;
+use muster_model::Cause;
+use muster_model::etcd::EtcdReport;
 
 use crate::host::Host;
 use crate::report::{EtcdMembers, Failure};

@@ -16,7 +16,7 @@ use crate::host::virtual_ips;
 use crate::identity;
 
 pub use cmdline::KernelArguments;
-pub use muster_cluster::facts::{Dropped, Facts};
+pub use muster_model::facts::{Dropped, Facts};
 pub(crate) use ports::is_virtual;
 
 /// The paths from which facts are read.
@@ -126,7 +126,7 @@ fn machine_id(sources: &Sources) -> String {
 mod regression_tests {
     use std::fs;
 
-    use muster_cluster::Selector;
+    use muster_model::Selector;
 
     use super::*;
 

@@ -27,7 +27,7 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 pub(crate) use disk::volume;
-pub use machine::Machine;
+pub use machine::RealHost;
 pub use muster_dial::Proxy;
 
 /// The maximum number of output lines kept for a process. The last lines are kept, because they

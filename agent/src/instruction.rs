@@ -4,14 +4,14 @@
 use std::fmt;
 use std::time::Duration;
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use muster_trust::sealing::SealedToNode;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::preflight::Requirements;
 
-pub use muster_cluster::JobKind;
+pub use muster_model::JobKind;
 
 /// The mode in which a job is run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl fmt::Display for Key {
 /// One job that the server assigns to this machine: a step of the cluster join, or a later job such
 /// as an upgrade or an etcd snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Step {
+pub struct AssignedJob {
     /// The step's ID, unique within one attempt to join the cluster.
     pub id: String,
     /// The kind of job.
@@ -82,7 +82,7 @@ pub struct Instruction {
     /// Whether the server has paused this machine's jobs. If so, the agent must not start new ones.
     pub hold: bool,
     /// The steps, in execution order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<AssignedJob>,
     /// Whether the server has recorded all steps as done.
     pub complete: bool,
     /// The cluster's Kubernetes version, such as `v1.36.2`.
@@ -94,12 +94,12 @@ pub struct Instruction {
 
 impl Instruction {
     /// Returns the step identified by `key`, or `None` if this instruction does not contain it.
-    pub fn step(&self, key: &Key) -> Option<&Step> {
+    pub fn step(&self, key: &Key) -> Option<&AssignedJob> {
         self.steps.iter().find(|step| key.attempt == self.attempt && step.id == key.step)
     }
 
     /// Returns the unique identifier of `step`.
-    pub fn key(&self, step: &Step) -> Key {
+    pub fn key(&self, step: &AssignedJob) -> Key {
         Key { attempt: self.attempt, step: step.id.clone() }
     }
 }

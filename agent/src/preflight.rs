@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
-use muster_cluster::certificates::CertificateValidity;
 use muster_common::files;
+use muster_model::certificates::CertificateValidity;
 
-pub use muster_cluster::facts::{Finding, KUBELET_DOWN, Preflight};
-pub use muster_cluster::requirements::{NOT_CHECKED, Requirements};
+pub use muster_model::facts::{Finding, KUBELET_DOWN, Preflight};
+pub use muster_model::requirements::{NOT_CHECKED, Requirements};
 
 /// The name of the file that caches the last preflight check settings received from a server.
 /// Interactive commands, such as `muster-agent preflight`, read this file.

@@ -1,12 +1,12 @@
 //! Domain types for the job reports that the agent sends to a server.
 
-use muster_cluster::Cause;
-use muster_cluster::maintenance::patch::PatchResult;
+use muster_model::Cause;
+use muster_model::maintenance::patch::PatchResult;
 use serde::{Deserialize, Serialize};
 
 use crate::instruction::Key;
 
-pub use muster_cluster::claim::clip_to as clip;
+pub use muster_model::claim::clip_to as clip;
 
 /// The maximum length of a failure message in bytes, which matches the server's limit.
 pub const MESSAGE_BYTES_MAX: usize = 2048;

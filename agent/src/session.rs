@@ -88,7 +88,7 @@ enum Event {
     Unready(Vec<String>),
     Renewed(Result<Identity, String>),
     /// The state of the virtual IPs after a reconciliation.
-    VirtualIps(Vec<muster_cluster::virtual_ip::Status>),
+    VirtualIps(Vec<muster_model::virtual_ip::Status>),
 }
 
 /// The reason why a session ended without an error.

@@ -5,8 +5,8 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use muster_cluster::agent_release::SelfUpdate;
 use muster_common::files;
+use muster_model::agent_release::SelfUpdate;
 use muster_trust::{Pin, TokenProof, find_token, statement::Purpose};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -42,7 +42,7 @@ impl Token {
 
     /// Returns the token's public ID, or a fixed placeholder if the token is malformed.
     pub(crate) fn id(&self) -> &str {
-        muster_trust::token_id(&self.0).unwrap_or(muster_cluster::claim::MALFORMED_TOKEN)
+        muster_trust::token_id(&self.0).unwrap_or(muster_model::claim::MALFORMED_TOKEN)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Converts between a cluster spec and its protobuf message. The message is generated from the spec's
-//! type (proto/cluster/tests/spec_proto.rs), so both have the same JSON form.
+//! type (proto/model/tests/spec_proto.rs), so both have the same JSON form.
 
-use muster_cluster::{artifact, maintenance::upgrade::NamedFile};
+use muster_model::{artifact, maintenance::upgrade::NamedFile};
 use serde_json::Value;
 
 use crate::admin::v1::{ArtifactFile, ClusterSpec, UpgradeFile};
@@ -14,8 +14,8 @@ fn budgets(spec: &mut Value) -> impl Iterator<Item = &mut Value> {
 }
 
 /// Yields an empty message, which servers reject, if kubeadm fields of `spec` are not objects.
-impl From<&muster_cluster::ClusterSpec> for ClusterSpec {
-    fn from(spec: &muster_cluster::ClusterSpec) -> Self {
+impl From<&muster_model::ClusterSpec> for ClusterSpec {
+    fn from(spec: &muster_model::ClusterSpec) -> Self {
         let mut json = spec.to_json();
         budgets(&mut json).filter(|it| it.is_number()).for_each(|count| *count = count.to_string().into());
         serde_json::from_value(json).unwrap_or_default()
@@ -37,7 +37,7 @@ impl ClusterSpec {
 
     /// Converts the spec in a server's response. Returns an empty spec if it has an unknown value.
     #[must_use]
-    pub fn read(&self) -> muster_cluster::ClusterSpec {
+    pub fn read(&self) -> muster_model::ClusterSpec {
         serde_json::from_value(self.to_json()).unwrap_or_default()
     }
 }

@@ -1,7 +1,7 @@
-//! Converts etcd's responses into the types of [`muster_cluster::etcd`].
+//! Converts etcd's responses into the types of [`muster_model::etcd`].
 
-use muster_cluster::claim::word;
-use muster_cluster::etcd::{MemberReport, MemberStatus};
+use muster_model::claim::word;
+use muster_model::etcd::{MemberReport, MemberStatus};
 
 use crate::etcd::{Member, StatusResponse};
 

@@ -1,9 +1,9 @@
 //! Converts between job inputs and their protobuf messages. The messages are generated from the types
-//! in `muster-cluster` (proto/cluster/tests/spec_proto.rs), so both have the same fields.
+//! in `muster-model` (proto/model/tests/spec_proto.rs), so both have the same fields.
 
 use std::{net::IpAddr, str::FromStr};
 
-use muster_cluster::{
+use muster_model::{
     JobArgument, JobKind, KeyAlgorithm,
     certificates::RenewalSettings,
     configuration::encryption::Key,

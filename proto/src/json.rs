@@ -1,8 +1,8 @@
-//! `google.protobuf.Struct`, and the messages that carry a `muster-cluster` type in such a field.
+//! `google.protobuf.Struct`, and the messages that carry a `muster-model` type in such a field.
 
 use std::ops::{Deref, DerefMut};
 
-use muster_cluster::document::{Document, Limits};
+use muster_model::document::{Document, Limits};
 use prost::bytes::{Buf, BufMut};
 use prost::encoding::{DecodeContext, WireType, message, skip_field};
 use prost::{DecodeError, Message};
@@ -86,9 +86,9 @@ impl Message for Struct {
 pub struct Json<T>(pub T);
 
 /// The `muster.enrolment.v1.Facts` message.
-pub type FactsJson = Json<muster_cluster::Facts>;
+pub type FactsJson = Json<muster_model::Facts>;
 /// The `muster.join.v1.Preflight` message.
-pub type PreflightJson = Json<muster_cluster::Preflight>;
+pub type PreflightJson = Json<muster_model::Preflight>;
 
 impl<T: Serialize> Json<T> {
     fn fields(&self) -> prost_types::Struct {
@@ -114,7 +114,7 @@ fn decode_report<T: DeserializeOwned>(fields: prost_types::Struct) -> Result<T, 
     let document = Document::new("fields", decode_object(fields).into(), Limits::REPORT);
     let document = document.map_err(|fault| format!("{}: {}", fault.field.escape_debug(), fault.problem))?;
     // Discard serde's error message, which would echo untrusted input.
-    muster_cluster::json::from_newer_value(document.into_value())
+    muster_model::json::from_newer_value(document.into_value())
         .map_err(|_| "the fields do not match the expected schema".to_owned())
 }
 

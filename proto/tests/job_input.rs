@@ -1,6 +1,6 @@
 //! Job inputs survive the conversion to protobuf and back.
 
-use muster_cluster::{
+use muster_model::{
     JobArgument, JobKind, KeyAlgorithm, Role,
     certificates::RenewalSettings,
     configuration::encryption::Key,
@@ -14,7 +14,7 @@ use muster_cluster::{
     restore::{RestoreTarget, SnapshotJob},
     virtual_ip::{Instance, Requirement},
 };
-use muster_cluster::{enums::OsUpdates, maintenance::patch::Patch};
+use muster_model::{enums::OsUpdates, maintenance::patch::Patch};
 use muster_proto::{
     convert, decode_argument, encode_argument,
     job::v1,

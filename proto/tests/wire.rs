@@ -109,7 +109,7 @@ fn spec_is_unchanged_by_the_wire_format() {
         ],
         "kubeadm": { "kubelet": { "maxPods": 200, "podPidsLimit": -1, "factor": 0.9, "list": [null, {}, [], "", false] } },
     });
-    let spec = muster_cluster::ClusterSpec::from_json(&json.to_string()).unwrap();
+    let spec = muster_model::ClusterSpec::from_json(&json.to_string()).unwrap();
     let decoded = ClusterSpec::decode(ClusterSpec::from(&spec).encode_to_vec().as_slice()).unwrap();
     assert_eq!((decoded.to_json(), decoded.read()), (json, spec));
 }

@@ -6,11 +6,11 @@ pub(crate) mod kubernetes;
 pub(crate) mod wire;
 
 use aws_lc_rs::hmac;
-use muster_cluster::{ClusterSpec, enums::AddonMode};
 use muster_kubeadm::addons::{
     Objects,
     object::{APPLIED, Object},
 };
+use muster_model::{ClusterSpec, enums::AddonMode};
 use muster_state::{
     Digest,
     record::{Addon, Cluster},

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_cluster::etcd::EtcdReport;
+use muster_model::etcd::EtcdReport;
 use muster_secrets::pki::CurrentAnchors;
 use muster_state::{ClusterId, FleetId, State, record::Cluster};
 use muster_trust::{IdentityCell, Pin};

@@ -25,7 +25,7 @@ use muster_cli::{
     muster_token::MusterToken,
     time_limit::timed_out,
 };
-use muster_cluster::{Admission, ClusterSpec, KeyAlgorithm, Kubernetes, NamedNode, NodeName, Pool, Role};
+use muster_model::{Admission, ClusterSpec, KeyAlgorithm, Kubernetes, NamedNode, NodeName, Pool, Role};
 use muster_proto::admin::v1::{
     ApplyClusterRequest, Cluster, CreateTokenRequest, DeleteClusterRequest, GetStatusRequest, ListNodesRequest, Node,
 };

@@ -18,9 +18,9 @@ use axum::body::Body;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures_util::StreamExt as _;
 use http::{Method, Request, Response};
-use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
-use muster_cluster::maintenance::drain::CORDONED_BY;
 use muster_kubeadm::{jws, token::BootstrapToken};
+use muster_model::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_model::maintenance::drain::CORDONED_BY;
 use muster_state::{
     ClusterId, NodeName, State,
     record::{BootstrapTokenState, Cluster, Node},

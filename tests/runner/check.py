@@ -88,7 +88,7 @@ def check_fuzz_targets(entries):
 
 
 def check_planted_bugs(entries):
-    bugs = re.findall(r"(?m)^    ([A-Z]\w+)(?: = 1)?,$", (TOP / "server/primitives/src/planted.rs").read_text())
+    bugs = re.findall(r"(?m)^    ([A-Z]\w+)(?: = 1)?,$", (TOP / "server/planted-bugs/src/lib.rs").read_text())
     enabled = [entry.env.get("PLANTED_BUG") for entry in entries if entry.must_fail]
     yield from (f"there is no planted bug {name}" for name in enabled if name not in bugs)
     # The simulation checks all others.

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Parser as _;
-use muster_cluster::JobArgument;
-use muster_cluster::facts::Row;
+use muster_model::JobArgument;
+use muster_model::facts::Row;
 use sd_notify::NotifyState;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::signal::unix::{SignalKind, signal};
@@ -20,7 +20,7 @@ use super::{Cli, Command, DirectoryArgs, OutputFormat, RunArgs, exit_with_error,
 use crate::executor::Executor;
 use crate::executor::simulator::{Options, Simulator};
 use crate::facts::{self, Sources};
-use crate::host::Machine;
+use crate::host::RealHost;
 use crate::identity::{self, Keyring};
 use crate::instruction::{Instruction, JobKind, Key, Mode, Payload};
 use crate::jobs::join::configuration::mask;
@@ -122,9 +122,9 @@ fn interactive_executor(dirs: &DirectoryArgs) -> Executor {
     executor
 }
 
-fn mk_machine(dirs: &DirectoryArgs, tag: String) -> Machine {
+fn mk_machine(dirs: &DirectoryArgs, tag: String) -> RealHost {
     let Environment { path, proxy, .. } = Environment::from_process();
-    Machine::new(dirs.root.clone(), &path, tag).with_proxy(proxy)
+    RealHost::new(dirs.root.clone(), &path, tag).with_proxy(proxy)
 }
 
 /// Cancels the token `first` (graceful shutdown) on the first SIGTERM or SIGINT, and the token
@@ -188,7 +188,7 @@ pub(super) fn configured(dirs: &DirectoryArgs) -> ExitCode {
 
 /// Runs a hook of keepalived's systemd unit.
 pub(super) async fn virtual_ip(hook: super::VirtualIpHook) -> ExitCode {
-    let host = Machine::new("/".into(), "", String::new());
+    let host = RealHost::new("/".into(), "", String::new());
     let outcome = match hook {
         super::VirtualIpHook::Check if hooks::check(&host).await => Ok(()),
         super::VirtualIpHook::Check => Err("this node's API server is not ready".to_owned()),

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::time::Duration;
 
-use muster_cluster::Cause;
 use muster_common::files;
+use muster_model::Cause;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 

@@ -6,8 +6,8 @@ mod kubeconfig;
 #[cfg(test)]
 mod tests;
 
-use muster_cluster::Cause;
-use muster_cluster::claim::clip_to;
+use muster_model::Cause;
+use muster_model::claim::clip_to;
 use serde_json::{Value, json};
 use tonic::codegen::http::Method;
 

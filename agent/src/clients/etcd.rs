@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use muster_cluster::etcd::{EtcdReport, MemberReport};
+use muster_model::etcd::{EtcdReport, MemberReport};
 use muster_proto::etcd::cluster_client::ClusterClient;
 use muster_proto::etcd::kv_client::KvClient;
 use muster_proto::etcd::maintenance_client::MaintenanceClient;

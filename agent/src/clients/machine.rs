@@ -1,16 +1,16 @@
 //! The [`ClusterHost`] implementation for the real machine.
 
 use async_trait::async_trait;
-use muster_cluster::etcd::EtcdReport;
+use muster_model::etcd::EtcdReport;
 
 use super::ClusterHost;
 use super::api::{self, Request, Response};
 use super::etcd::{self, EtcdError};
-use crate::host::Machine;
+use crate::host::RealHost;
 use crate::report::{EtcdMembers, Failure};
 
 #[async_trait]
-impl ClusterHost for Machine {
+impl ClusterHost for RealHost {
     async fn api_request(&self, kubeconfig: &str, request: &Request) -> Result<Response, Failure> {
         api::send(self, kubeconfig, None, request).await
     }

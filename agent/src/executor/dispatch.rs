@@ -51,7 +51,7 @@ impl Kubeadm {
             JobKind::UpdateControlPlanePki | JobKind::UpdateKubeletPki => {
                 Box::pin(self.update_pki(&job, reporter)).await
             }
-            JobKind::UpgradeAgent => failed(muster_cluster::Cause::Interrupted, "only a session can upgrade its agent"),
+            JobKind::UpgradeAgent => failed(muster_model::Cause::Interrupted, "only a session can upgrade its agent"),
             JobKind::Inspect => self.inspect(reporter).await,
             JobKind::RenewCertificates => Box::pin(self.renew_certificates(&job, reporter)).await,
             JobKind::ReissueKubeletCertificate => Box::pin(self.reissue_kubelet_certificate(&job, reporter)).await,
@@ -63,7 +63,7 @@ impl Kubeadm {
                 self.restore(&job, reporter).await
             }
             JobKind::DiscardRestore => Box::pin(self.discard_restore(&job, reporter)).await,
-            JobKind::RestartKubelet if job.argument == muster_cluster::JobArgument::None => {
+            JobKind::RestartKubelet if job.argument == muster_model::JobArgument::None => {
                 Box::pin(self.restart_kubelet(&job, reporter)).await
             }
             JobKind::RestartKubelet => self.register_again(&job).await,

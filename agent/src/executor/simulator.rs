@@ -28,8 +28,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use muster_cluster::Cause;
 use muster_common::files;
+use muster_model::Cause;
 use sha2::{Digest, Sha256};
 use tokio::time::sleep;
 

@@ -58,7 +58,7 @@ impl KernelArguments {
             _ => return None,
         };
         let mac = own.iter().map(|octet| format!("{octet:02x}")).collect::<Vec<_>>().join(":");
-        (!muster_cluster::facts::is_placeholder(&mac)).then_some(mac)
+        (!muster_model::facts::is_placeholder(&mac)).then_some(mac)
     }
 }
 

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use muster_cluster::claim::clip_to;
-use muster_cluster::facts::{FACTS_MAX, LIST_MAX, is_placeholder};
-use muster_cluster::install::disk::{Disk, ID_MAX};
+use muster_model::claim::clip_to;
+use muster_model::facts::{FACTS_MAX, LIST_MAX, is_placeholder};
+use muster_model::install::disk::{Disk, ID_MAX};
 
 /// The unit of the `size` attribute in bytes, whatever the disk's sector size is.
 const SYSFS_SECTOR: u64 = 512;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use muster_cluster::facts::LIST_MAX;
+use muster_model::facts::LIST_MAX;
 
 /// The PCI vendor IDs of GPUs. Most other display controllers belong to a BMC or a hypervisor.
 const VENDORS: [(&str, &str); 3] = [("0x10de", "nvidia"), ("0x1002", "amd"), ("0x8086", "intel")];

@@ -5,7 +5,7 @@ use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::Path;
 
-use muster_cluster::facts::LIST_MAX;
+use muster_model::facts::LIST_MAX;
 
 use super::ports::is_virtual;
 use crate::host::sockets::source_towards;

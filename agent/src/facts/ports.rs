@@ -9,7 +9,7 @@ mod regression_tests;
 use std::fs;
 use std::path::Path;
 
-use muster_cluster::facts::{LIST_MAX, is_placeholder};
+use muster_model::facts::{LIST_MAX, is_placeholder};
 
 /// Name prefixes of the interfaces that container networks, hypervisors and BMCs create.
 const VIRTUAL: &str = "docker cni br- virbr flannel cali cilium lxc veth kube- nodelocaldns tunl vxlan weave dummy ovs- ovn- \

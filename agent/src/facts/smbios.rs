@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::Path;
 
-use muster_cluster::facts::is_placeholder;
+use muster_model::facts::is_placeholder;
 
 use super::{Dropped, Facts};
 use crate::report;

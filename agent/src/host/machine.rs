@@ -40,7 +40,7 @@ const SIGNAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The real machine that the agent runs on.
 #[derive(Debug, Clone)]
-pub struct Machine {
+pub struct RealHost {
     root: PathBuf,
     dirs: Vec<PathBuf>,
     /// The value of the environment variable that marks this agent's child processes.
@@ -53,7 +53,7 @@ pub struct Machine {
     outputs: OutputCache,
 }
 
-impl Machine {
+impl RealHost {
     /// Creates a handle to the machine whose root file system is mounted at `root`. `search` is a
     /// PATH value. `tag` distinguishes this agent's child processes from those of other agents.
     pub fn new(root: PathBuf, search: &str, tag: String) -> Self {
@@ -136,7 +136,7 @@ impl Machine {
 }
 
 #[async_trait]
-impl Host for Machine {
+impl Host for RealHost {
     fn read(&self, path: &str) -> io::Result<Vec<u8>> {
         fs::read(self.resolve(path))
     }

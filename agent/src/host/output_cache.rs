@@ -52,13 +52,13 @@ mod tests {
 
     use tokio_util::sync::CancellationToken;
 
-    use crate::host::machine::Machine;
+    use crate::host::machine::RealHost;
     use crate::host::{Call, Host as _};
 
     #[tokio::test]
     async fn output_is_reused_until_the_binary_is_replaced_and_never_for_a_launcher() {
         let dir = tempfile::tempdir().unwrap();
-        let host = Machine::new("/".into(), dir.path().to_str().unwrap(), String::new());
+        let host = RealHost::new("/".into(), dir.path().to_str().unwrap(), String::new());
         let (binary, input) = (dir.path().join("cat"), dir.path().join("input"));
         let print = async |program, content: &str| {
             fs::write(&input, content).unwrap();

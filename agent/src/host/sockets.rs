@@ -161,7 +161,7 @@ pub(super) async fn image_state(socket: &Path, name: &str) -> io::Result<ImageSt
     Ok(match info["imageSpec"]["architecture"].as_str() {
         _ if answer.first.is_none() => ImageState::Absent,
         Some(other) if !other.is_empty() && other != oci_architecture() => {
-            ImageState::WrongArchitecture(muster_cluster::claim::word(other))
+            ImageState::WrongArchitecture(muster_model::claim::word(other))
         }
         _ => ImageState::Present,
     })

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::path::Path;
 
-use muster_cluster::virtual_ip::Instance;
+use muster_model::virtual_ip::Instance;
 use serde::{Deserialize, Serialize};
 
 use super::Host;

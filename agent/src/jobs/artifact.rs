@@ -7,9 +7,9 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use muster_cluster::Cause;
-use muster_cluster::maintenance::upgrade::NamedFile;
 use muster_common::files;
+use muster_model::Cause;
+use muster_model::maintenance::upgrade::NamedFile;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -241,7 +241,7 @@ mod tests {
 
     use super::*;
     use crate::clients::files::Chunks;
-    use crate::host::Machine;
+    use crate::host::RealHost;
     use crate::instruction::Key;
 
     type Reply = Vec<Result<&'static str, Code>>;
@@ -266,7 +266,7 @@ mod tests {
     async fn run(size: u64, partial: &str, replies: Vec<Reply>) -> (Result<String, String>, Vec<(usize, u64)>) {
         let root = tempfile::tempdir().unwrap();
         std::fs::write(root.path().join("file.partial"), partial).unwrap();
-        let host = Machine::new(root.path().to_owned(), "", String::new());
+        let host = RealHost::new(root.path().to_owned(), "", String::new());
         let source = Arc::new(Scripted(replies, Mutex::default()));
         let key = Key { attempt: 0, step: "job".to_owned() };
         let reporter = JobReporter::new(key, tokio::sync::mpsc::channel(1).0).with_file_source(source.clone());
@@ -302,7 +302,7 @@ mod tests {
     /// Downloads `stored`, which is declared to decompress to `content`, to `file` in `root`. Returns
     /// the offset of the first request, or the failure's message.
     async fn run_compressed(root: &std::path::Path, stored: &[u8], content: &[u8]) -> Result<Option<u64>, String> {
-        let host = Machine::new(root.to_owned(), "", String::new());
+        let host = RealHost::new(root.to_owned(), "", String::new());
         let source = Arc::new(Stored(stored.to_vec(), Mutex::default()));
         let key = Key { attempt: 0, step: "job".to_owned() };
         let reporter = JobReporter::new(key, tokio::sync::mpsc::channel(1).0).with_file_source(source.clone());

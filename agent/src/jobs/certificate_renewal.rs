@@ -5,8 +5,8 @@ mod ca_repair;
 
 use std::time::Duration;
 
-use muster_cluster::certificates::{CertificateKind, DAY_MS};
-use muster_cluster::{Cause, JobArgument};
+use muster_model::certificates::{CertificateKind, DAY_MS};
+use muster_model::{Cause, JobArgument};
 
 use crate::clients::api;
 use crate::host::content::read_text;

@@ -16,8 +16,8 @@ pub(super) mod transaction;
 
 use std::io;
 
-use muster_cluster::configuration::difference::Component;
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration, Part};
+use muster_model::configuration::difference::Component;
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration, Part};
 use serde::{Deserialize, Serialize};
 
 use crate::host::Host;

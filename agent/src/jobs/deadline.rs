@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::release::problem::{Problem, ProblemKind};
+use muster_model::Cause;
+use muster_model::release::problem::{Problem, ProblemKind};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 

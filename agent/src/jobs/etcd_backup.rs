@@ -16,9 +16,9 @@ use std::io::{self, Seek as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use muster_cluster::etcd::DataIdentity;
-use muster_cluster::restore::{SnapshotInfo, SnapshotJob};
-use muster_cluster::{Cause, JobArgument};
+use muster_model::etcd::DataIdentity;
+use muster_model::restore::{SnapshotInfo, SnapshotJob};
+use muster_model::{Cause, JobArgument};
 use muster_trust::snapshot::Preamble;
 use serde_json::json;
 use tokio::io::AsyncReadExt as _;

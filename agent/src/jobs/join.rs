@@ -10,10 +10,10 @@ pub(crate) mod readiness;
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::APPLIED_PATH;
-use muster_cluster::job::RESUME_CONFIG;
-use muster_cluster::release::minor;
+use muster_model::Cause;
+use muster_model::configuration::APPLIED_PATH;
+use muster_model::job::RESUME_CONFIG;
+use muster_model::release::minor;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::clients::api;

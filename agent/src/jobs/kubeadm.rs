@@ -28,7 +28,7 @@ pub(crate) mod traces;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use crate::clients::SharedHost;
 use crate::instruction::PayloadFile;

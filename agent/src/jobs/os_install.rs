@@ -28,9 +28,9 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use muster_cluster::install::OsInstall;
-use muster_cluster::install::disk::Disk;
-use muster_cluster::{Cause, JobArgument};
+use muster_model::install::OsInstall;
+use muster_model::install::disk::Disk;
+use muster_model::{Cause, JobArgument};
 use zeroize::Zeroizing;
 
 use crate::facts::disks;

@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::enums::OsUpdates;
-use muster_cluster::maintenance::patch::Package;
+use muster_model::Cause;
+use muster_model::enums::OsUpdates;
+use muster_model::maintenance::patch::Package;
 use tokio_util::sync::CancellationToken;
 
 use crate::host::{Call, Exit, Host, change_hash};

@@ -13,7 +13,7 @@ mod reachability;
 mod runtime;
 mod system;
 
-use muster_cluster::facts::WAS_RESET;
+use muster_model::facts::WAS_RESET;
 
 use crate::clients::api;
 use crate::host::commands::{cached_output, mk_call, version_line};

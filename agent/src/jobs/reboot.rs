@@ -6,10 +6,10 @@ pub(crate) mod services;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::claim::clip_to;
-use muster_cluster::job::{JobArgument, UndrainedReboot};
-use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
+use muster_model::Cause;
+use muster_model::claim::clip_to;
+use muster_model::job::{JobArgument, UndrainedReboot};
+use muster_model::maintenance::drain::REBOOT_REQUIRED;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 

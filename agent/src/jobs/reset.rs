@@ -9,8 +9,8 @@ pub(super) mod preserved_files;
 use std::io;
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::job::{JobArgument, RemovalMode};
+use muster_model::Cause;
+use muster_model::job::{JobArgument, RemovalMode};
 
 use crate::host::commands;
 use crate::jobs::deadline::Deadline;

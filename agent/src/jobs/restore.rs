@@ -20,8 +20,8 @@ use std::io;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use muster_cluster::restore::{FILES, RestoreTarget};
-use muster_cluster::{Cause, JobArgument};
+use muster_model::restore::{FILES, RestoreTarget};
+use muster_model::{Cause, JobArgument};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};

@@ -5,14 +5,14 @@
 use std::cmp::Ordering;
 use std::fs;
 
-use muster_cluster::Cause;
-use muster_cluster::agent_release::{self, BINARY, BYTES_MAX, SIGNATURE, Statement};
-use muster_cluster::maintenance::upgrade::Target;
 use muster_common::files;
+use muster_model::Cause;
+use muster_model::agent_release::{self, BINARY, BYTES_MAX, SIGNATURE, Statement};
+use muster_model::maintenance::upgrade::Target;
 
 use super::deadline::Deadline;
 use super::{Job, JobEvent, JobReporter, artifact, done, failed, write_failure};
-use crate::host::Machine;
+use crate::host::RealHost;
 use crate::report::{JobResult, Progress};
 use crate::settings::Settings;
 
@@ -70,14 +70,14 @@ async fn fetch(name: &str, target: &Target, job: &Job, reporter: &JobReporter) -
     let file = target.files.iter().find(|file| file.name == name && file.size <= BYTES_MAX);
     let file = file.ok_or_else(|| refused(&format!("{name} is missing, or larger than {} MiB", BYTES_MAX >> 20)))?;
     let path = std::path::absolute(job.state_dir.join(DIRECTORY).join(name)).map_err(write_failure(name))?;
-    let (host, path) = (Machine::new("/".into(), "", String::new()), path.to_string_lossy());
+    let (host, path) = (RealHost::new("/".into(), "", String::new()), path.to_string_lossy());
     Box::pin(artifact::download(&host, file, &path, &job.stop, reporter)).await?;
     fs::read(&*path).map_err(|error| failed(Cause::FilesNotWritten, format!("cannot read {path}: {error}")))
 }
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::{JobArgument, JobKind};
+    use muster_model::{JobArgument, JobKind};
     use tokio_util::sync::CancellationToken;
 
     use super::*;

@@ -44,10 +44,10 @@ pub(crate) mod transaction;
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::artifact::FROM_SERVERS;
-use muster_cluster::maintenance::upgrade::Target;
-use muster_cluster::release::VersionNumbers;
+use muster_model::Cause;
+use muster_model::artifact::FROM_SERVERS;
+use muster_model::maintenance::upgrade::Target;
+use muster_model::release::VersionNumbers;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

@@ -13,7 +13,7 @@ mod state;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use muster_cluster::virtual_ip::{Instance, Status};
+use muster_model::virtual_ip::{Instance, Status};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 

@@ -269,7 +269,7 @@ impl JournalFile {
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::Cause;
+    use muster_model::Cause;
 
     use super::*;
 

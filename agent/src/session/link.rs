@@ -370,7 +370,7 @@ fn hello(
         generation,
         simulated,
         instance,
-        job_kinds: muster_cluster::JobKind::ALL.iter().map(ToString::to_string).collect(),
+        job_kinds: muster_model::JobKind::ALL.iter().map(ToString::to_string).collect(),
         ..proto::Hello::default()
     }
 }

@@ -13,7 +13,7 @@ mod snapshots;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::journal::{Entry, Journal, State};
-use crate::instruction::{Instruction, JobKind, Key, Mode, Step};
+use crate::instruction::{AssignedJob, Instruction, JobKind, Key, Mode};
 use crate::report::{Evidence, Failure, JobResult, Observations, Outcome, Progress};
 
 pub use event::{Action, Input};
@@ -228,12 +228,12 @@ impl Decider {
     /// Returns the next join step to run, which is the first one that the server has not recorded
     /// as done. Returns `None` if the server does not allow that step yet, or if the agent has
     /// already run it.
-    fn next_join_step<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
+    fn next_join_step<'a>(&self, instruction: &'a Instruction) -> Option<&'a AssignedJob> {
         let step = instruction.steps.iter().filter(|step| step.kind.is_step()).find(|step| !step.done)?;
         (step.open && !self.has_ended(&instruction.key(step))).then_some(step)
     }
 
-    fn next<'a>(&self, instruction: &'a Instruction) -> Option<&'a Step> {
+    fn next<'a>(&self, instruction: &'a Instruction) -> Option<&'a AssignedJob> {
         let join = self.next_join_step(instruction).filter(|step| !step.kind.is_read_only());
         let task = || {
             let mut tasks = instruction.steps.iter().filter(|step| !step.kind.is_step() && step.open && !step.done);
@@ -246,7 +246,7 @@ impl Decider {
         self.journal.entries.get(key).is_some_and(|entry| entry.state.is_terminal())
     }
 
-    fn begin(&mut self, key: Key, step: &Step, actions: &mut Vec<Action>) {
+    fn begin(&mut self, key: Key, step: &AssignedJob, actions: &mut Vec<Action>) {
         let kind = step.kind;
         if self.journal.unfinished == Some(kind) && kind.is_join_call() {
             self.busy = Some(ActiveJob::Probing { key: key.clone(), kind, probe_count: 1 });

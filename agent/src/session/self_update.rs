@@ -3,12 +3,12 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
-use muster_cluster::agent_release;
+use muster_model::agent_release;
 use tokio::time::Instant;
 
 use super::Session;
 use super::error::Outcome;
-use crate::instruction::{Instruction, JobKind, Key, Step};
+use crate::instruction::{AssignedJob, Instruction, JobKind, Key};
 
 /// How long an update must stay connected. The session ends with the tick after that.
 const STABLE_TIME: Duration = Duration::from_secs(2);
@@ -40,7 +40,7 @@ impl Session {
         if !settings.is_trial {
             return;
         }
-        let is_own = |step: &Step| {
+        let is_own = |step: &AssignedJob| {
             let target = step.argument.as_ref().ok().and_then(|it| it.update_target());
             let order = target.and_then(|it| agent_release::compare(&it.version, &settings.build.version));
             step.kind == JobKind::UpgradeAgent && !step.done && order == Some(Ordering::Equal)

@@ -4,7 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use muster_cluster::virtual_ip::{Instance, PRIORITY_MAX, Status};
+use muster_model::virtual_ip::{Instance, PRIORITY_MAX, Status};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::maintenance::patch::PatchResult;
+use muster_model::maintenance::patch::PatchResult;
 use muster_proto::enrolment::v1 as enrolment;
 use muster_proto::join::v1 as join;
 use muster_trust::TokenProof;
@@ -11,7 +11,7 @@ use prost::Message;
 use zeroize::Zeroizing;
 
 use crate::device_key::Proof;
-use crate::instruction::{Instruction, Key, Payload, PayloadFile, Step};
+use crate::instruction::{AssignedJob, Instruction, Key, Payload, PayloadFile};
 use crate::report::{self, EtcdMembers, Failure, NodeObservation, Outcome, Progress, Report};
 
 /// An error while converting a server message. It means that the server is newer than the agent, or
@@ -58,11 +58,11 @@ pub fn instruction(message: join::Instruction) -> Result<Instruction, WireError>
     })
 }
 
-fn step(message: join::Step) -> Result<Step, WireError> {
+fn step(message: join::Step) -> Result<AssignedJob, WireError> {
     let Ok(kind) = message.kind.parse() else {
         return Err(WireError::UnknownKind { step: message.id, kind: message.kind });
     };
-    Ok(Step {
+    Ok(AssignedJob {
         id: message.id,
         kind,
         open: message.open,

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use muster_agent::clients::SharedHost;
 use muster_agent::{Error, Executor, FactSource, Injection, Outcome, Settings, Simulator, SimulatorOptions, Token};
-use muster_cluster::JobKind;
+use muster_model::JobKind;
 use muster_proto::enrolment::v1::enrolment_service_server::EnrolmentServiceServer;
 use muster_proto::join::v1 as join;
 use muster_proto::join::v1::join_service_server::JoinServiceServer;

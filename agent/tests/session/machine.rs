@@ -7,9 +7,9 @@ use std::sync::Mutex;
 use muster_agent::clients::ClusterHost;
 use muster_agent::clients::api::{Request, Response};
 use muster_agent::clients::etcd::EtcdError;
-use muster_agent::host::{Call, Exit, Host, Machine, OnLine, Output};
+use muster_agent::host::{Call, Exit, Host, OnLine, Output, RealHost};
 use muster_agent::report::{EtcdMembers, Failure};
-use muster_cluster::etcd::{EtcdReport, MemberReport};
+use muster_model::etcd::{EtcdReport, MemberReport};
 
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
@@ -22,13 +22,13 @@ pub(crate) struct MachineInMemory {
     files: Mutex<BTreeMap<String, Vec<u8>>>,
     joins: Mutex<u32>,
     /// The real machine on which to run `kubeadm join` as a process, if any.
-    real: Option<Machine>,
+    real: Option<RealHost>,
     is_never_ready: bool,
 }
 
 impl MachineInMemory {
     /// Creates a machine whose `kubeadm join` runs on `real`.
-    pub(crate) fn joining_on(real: Machine) -> Self {
+    pub(crate) fn joining_on(real: RealHost) -> Self {
         Self { real: Some(real), ..Self::default() }
     }
 

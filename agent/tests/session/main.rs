@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_agent::{Cause, Error, Injection, Outcome, Settings};
-use muster_cluster::JobKind;
+use muster_model::JobKind;
 use muster_proto::join::v1 as join;
 
 use machine::MachineInMemory;

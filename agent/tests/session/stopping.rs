@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use muster_agent::Machine;
+use muster_agent::RealHost;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -22,7 +22,7 @@ async fn stop_during_join(last: &str) {
     let install = std::process::Command::new("install").arg(at("script")).arg(at("kubeadm")).status();
     assert!(install.unwrap().success());
     let shutdown = CancellationToken::new();
-    let real = Machine::new("/".into(), dir.path().to_str().unwrap(), String::new()).with_shutdown(shutdown.clone());
+    let real = RealHost::new("/".into(), dir.path().to_str().unwrap(), String::new()).with_shutdown(shutdown.clone());
     let machine = Arc::new(MachineInMemory::joining_on(real));
     let settings = Settings { grace: Duration::ZERO, ..fleet.settings(dir.path(), "n1") };
     let agent = fleet.agent_on(settings.clone(), machine.clone());

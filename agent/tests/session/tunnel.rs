@@ -6,7 +6,7 @@ use std::time::Duration;
 use muster_agent::Settings;
 use muster_agent::clients::ClusterHost as _;
 use muster_agent::host::Host as _;
-use muster_cluster::etcd::EtcdReport;
+use muster_model::etcd::EtcdReport;
 use muster_proto::join::v1::{Outcome, TunnelTarget};
 use muster_proto::tunnel::{OpenError, Tunnel};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};

@@ -32,6 +32,8 @@
 mod address_cache;
 mod egress;
 mod error;
+#[cfg(feature = "http")]
+pub mod http;
 mod proxy;
 mod race;
 mod reserved_port;

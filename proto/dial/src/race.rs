@@ -23,7 +23,7 @@ const HANDSHAKE_DELAY: Duration = Duration::from_secs(2);
 pub(crate) type Handshake<'a, S> = &'a (dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<S>> + Sync);
 
 /// The progress of one connection attempt.
-enum Step<S> {
+enum RaceEvent<S> {
     Connected(TcpStream),
     Done(S),
     Failed(Fault),
@@ -35,7 +35,7 @@ pub(crate) struct Race<'a, S> {
     /// The address of each connection attempt started so far, and the error to report if that
     /// attempt does not succeed.
     faults: Vec<(SocketAddr, Fault)>,
-    running: FuturesUnordered<BoxFuture<'a, (usize, Step<S>)>>,
+    running: FuturesUnordered<BoxFuture<'a, (usize, RaceEvent<S>)>>,
 }
 
 impl<'a, S: Send + 'a> Race<'a, S> {
@@ -62,21 +62,21 @@ impl<'a, S: Send + 'a> Race<'a, S> {
             };
             let is_latest = at + 1 == self.faults.len();
             match step {
-                Step::Connected(stream) => {
+                RaceEvent::Connected(stream) => {
                     self.faults[at].1 = Fault::Stalled;
                     let step = |done: io::Result<S>| {
-                        done.map_or_else(|it| Step::Failed(Fault::from_tls_error(it)), Step::Done)
+                        done.map_or_else(|it| RaceEvent::Failed(Fault::from_tls_error(it)), RaceEvent::Done)
                     };
                     self.running.push((self.handshake)(stream).map(move |done| (at, step(done))).boxed());
                     next = self.after(HANDSHAKE_DELAY, deadline);
                 }
-                Step::Failed(fault) => {
+                RaceEvent::Failed(fault) => {
                     self.faults[at].1 = fault;
                     if is_latest || self.running.is_empty() {
                         next = Instant::now();
                     }
                 }
-                Step::Done(stream) => {
+                RaceEvent::Done(stream) => {
                     self.faults.truncate(at);
                     return (Some((self.addresses[at], stream)), self.faults);
                 }
@@ -90,7 +90,7 @@ impl<'a, S: Send + 'a> Race<'a, S> {
         self.faults.push((address, Fault::Silent));
         let attempt = async move {
             let stream = TcpStream::connect(address).await.and_then(|it| it.set_nodelay(true).map(|()| it));
-            (at, stream.map_or_else(|error| Step::Failed(Fault::from_tcp_error(error)), Step::Connected))
+            (at, stream.map_or_else(|error| RaceEvent::Failed(Fault::from_tcp_error(error)), RaceEvent::Connected))
         };
         self.running.push(attempt.boxed());
     }

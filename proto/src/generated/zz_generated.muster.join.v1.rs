@@ -215,7 +215,7 @@ pub struct Step {
     /// attempt. Other IDs, such as "job-17", are never reused.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
-    /// A job kind from proto/cluster/src/job.rs, such as "join-worker". The agent chooses the commands
+    /// A job kind from proto/model/src/job.rs, such as "join-worker". The agent chooses the commands
     /// and arguments to run.
     #[prost(string, tag = "2")]
     pub kind: ::prost::alloc::string::String,
@@ -365,7 +365,7 @@ pub struct PatchResult {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Failure {
-    /// A cause from proto/cluster/src/cause.rs, such as "TokenExpired", "PinMismatch" or "Unknown".
+    /// A cause from proto/model/src/cause.rs, such as "TokenExpired", "PinMismatch" or "Unknown".
     #[prost(string, tag = "1")]
     pub cause: ::prost::alloc::string::String,
     /// kubeadm's last error with secrets redacted, at most 2 KiB.
@@ -512,9 +512,9 @@ pub enum TunnelTarget {
     /// The cluster's control plane endpoint, as reached from this machine.
     Endpoint = 3,
     /// Opens no connection. The agent queries etcd itself and sends an `EtcdReport`
-    /// (proto/cluster/src/etcd.rs) as JSON. Used if Muster does not hold the etcd CA key.
+    /// (proto/model/src/etcd.rs) as JSON. Used if Muster does not hold the etcd CA key.
     EtcdReport = 4,
-    /// Opens no connection. The agent answers one query for a log (proto/cluster/src/unit_log.rs).
+    /// Opens no connection. The agent answers one query for a log (proto/model/src/unit_log.rs).
     UnitLog = 5,
 }
 impl TunnelTarget {

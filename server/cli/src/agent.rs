@@ -6,8 +6,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use muster_cluster::agent_release::{self, BINARY, SelfUpdate, Statement};
-use muster_cluster::artifact::ArtifactKind;
+use muster_model::agent_release::{self, BINARY, SelfUpdate, Statement};
+use muster_model::artifact::ArtifactKind;
 use muster_proto::admin::v1::{
     Cluster, ListNodesRequest, Node, UpgradeAgentsRequest, cluster_restore::Stage, maintain_nodes_request::Action,
 };

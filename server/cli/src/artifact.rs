@@ -9,7 +9,7 @@ use aws_lc_rs::digest;
 use clap::Args;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 use jiff::Timestamp;
-use muster_cluster::artifact::{Artifact, ArtifactFile, ArtifactKind, parse_architecture};
+use muster_model::artifact::{Artifact, ArtifactFile, ArtifactKind, parse_architecture};
 use muster_proto::admin::v1::{
     self, AddArtifactRequest, DeleteArtifactRequest, ListArtifactsRequest, UploadArtifactFileRequest, artifact::Kind,
 };

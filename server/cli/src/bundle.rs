@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
-use muster_cluster::artifact::{Artifact, ArtifactKind, INDEX};
+use muster_model::artifact::{Artifact, ArtifactKind, INDEX};
 
 use crate::artifact::{self, DeleteOptions, Local};
 use crate::client::Session;

@@ -1,7 +1,7 @@
 //! `muster cluster rotate-ca`. It asks twice: before the rotation begins, and before the old keys are distrusted.
 
 use clap::{Args, ValueEnum};
-use muster_cluster::ca_rotation::AWAITING_CONFIRMATION;
+use muster_model::ca_rotation::AWAITING_CONFIRMATION;
 use muster_proto::admin::v1::{CaRotationPlan, RotateClusterCaRequest, rotate_cluster_ca_request::Mode};
 
 use crate::client::{Session, first_message, request_id};
@@ -21,7 +21,7 @@ pub struct RotateCaArgs {
     keys: Vec<String>,
     /// Generate keys of this type, such as ECDSA-P256, instead of the cluster's keyAlgorithm
     #[arg(long, value_name = "ALGORITHM", conflicts_with = "undo")]
-    key_algorithm: Option<muster_cluster::KeyAlgorithm>,
+    key_algorithm: Option<muster_model::KeyAlgorithm>,
     /// Stop after this pass
     #[arg(long, value_name = "PASS", group = "mode")]
     until: Option<Until>,

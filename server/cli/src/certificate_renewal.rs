@@ -2,7 +2,7 @@
 
 pub(crate) mod output;
 
-use muster_cluster::JobKind;
+use muster_model::JobKind;
 use muster_proto::admin::v1::RenewCertificatesRequest;
 
 use crate::client::{Session, request_id};

@@ -15,7 +15,7 @@ mod rbac;
 pub(crate) mod restore;
 pub(crate) mod sources;
 
-use muster_cluster::Role;
+use muster_model::Role;
 use muster_proto::admin::v1::Cluster;
 
 use crate::args::ClusterCommand;

@@ -13,7 +13,7 @@ mod values;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
+use muster_model::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 
 pub use bmc::bmcs;
 pub use formats::decode;

@@ -4,7 +4,7 @@ pub(crate) mod args;
 pub(crate) mod lock;
 pub(crate) mod output;
 
-use muster_cluster::JobKind;
+use muster_model::JobKind;
 use muster_proto::admin::v1::{Job, ListJobsRequest, SubmitJobRequest};
 
 use crate::args::JobCommand;

@@ -14,7 +14,7 @@ mod remove_pending_nodes;
 mod retry;
 mod wipe_disk;
 
-pub(crate) use muster_verdict::show::is_being_removed;
+pub(crate) use muster_health::show::is_being_removed;
 use recognised::Fingerprints;
 pub(crate) use recognised::{RecognisedMachine, recognised_machines};
 

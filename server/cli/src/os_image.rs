@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use muster_cluster::artifact::{ArtifactKind, KERNEL, parse_architecture};
+use muster_model::artifact::{ArtifactKind, KERNEL, parse_architecture};
 
 use crate::artifact::{self, ArtifactFiles, DeleteOptions, Local};
 use crate::client::Session;

@@ -23,7 +23,7 @@ pub(super) use crate::server::output::{server_fields, server_name, server_table}
 pub(super) use crate::token::output::{token_table, uses};
 pub(super) use event::{add_recent_events, event_table};
 pub(super) use fields::Fields;
-pub(super) use muster_verdict::show::{
+pub(super) use muster_health::show::{
     cluster_name, endpoint, find_condition, first_names, in_maintenance, is_failing, is_healthy, is_rolling_out,
     is_upgrade, label, phase_reason, rollout_participle, running_rollout, step,
 };

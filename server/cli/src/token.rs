@@ -4,7 +4,7 @@
 pub(crate) mod args;
 pub(crate) mod output;
 
-use muster_cluster::{Admission, names::check_subdomain};
+use muster_model::{Admission, names::check_subdomain};
 use muster_proto::admin::v1::{Cluster, CreateTokenRequest, RenewTokenRequest, RevokeTokenRequest, Token};
 
 use crate::args::{CreateTokenArgs, RenewTokenArgs, RevokeTokenArgs, TokenCommand};

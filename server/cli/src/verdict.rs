@@ -1,12 +1,12 @@
 //! Fetches the verdict on a fleet's health, which a server computes.
 
+pub(crate) use muster_health::{Outage, disconnected_reason};
 pub(crate) use muster_proto::MachineState;
 use muster_proto::admin::v1::{GetStatusRequest, Status};
 pub(crate) use muster_proto::admin::v1::{
     Problem, Verdict,
     problem::{Kind, Severity},
 };
-pub(crate) use muster_verdict::{Outage, disconnected_reason};
 
 use crate::client::Session;
 use crate::console::plain;

@@ -11,7 +11,7 @@ use super::client_sessions::ClientSessions;
 use super::codec;
 use super::error::OpenError;
 use super::handle::Consensus;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::options::Options;
 use super::types::{LogId, Peer, ServerId, SnapshotMeta, StoredMembership, Vote, single_voter};
 
@@ -20,7 +20,7 @@ use super::types::{LogId, Peer, ServerId, SnapshotMeta, StoredMembership, Vote, 
 const TERM: u64 = 1;
 const INDEX: u64 = 1;
 
-impl<M: Machine> Consensus<M> {
+impl<M: ReplicatedState> Consensus<M> {
     /// Initializes an empty data directory with a snapshot of `machine`, so that
     /// [`Consensus::open`] starts a single-server Raft group with that state. The data is durable
     /// on return. After an error, the directory is unusable.
@@ -48,7 +48,7 @@ impl<M: Machine> Consensus<M> {
     }
 }
 
-async fn fill<M: Machine>(
+async fn fill<M: ReplicatedState>(
     directory: &DataDirectory,
     store: Store,
     id: ServerId,

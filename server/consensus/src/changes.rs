@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use muster_state::Stamp;
 use tokio::sync::mpsc::{self, error::TrySendError};
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 
 /// Maximum number of entries that a watcher may lag behind. A slower watcher must read the state
 /// again. The limit is low because each of thousands of watchers has its own queue.
@@ -17,7 +17,7 @@ pub const WATCHER_ENTRIES_MAX: usize = 1024;
 
 /// A notification delivered to a watcher.
 #[derive(Clone)]
-pub enum Update<M: Machine> {
+pub enum Update<M: ReplicatedState> {
     /// The changes made by one log entry.
     Changed {
         /// The index of the log entry that made the changes. Any state read after this update
@@ -34,12 +34,12 @@ pub enum Update<M: Machine> {
 }
 
 /// A subscription to the state changes that are applied after its creation.
-pub struct Changes<M: Machine> {
+pub struct Changes<M: ReplicatedState> {
     updates: mpsc::Receiver<Update<M>>,
     missed: Arc<AtomicBool>,
 }
 
-impl<M: Machine> Changes<M> {
+impl<M: ReplicatedState> Changes<M> {
     /// Waits for the next update. Returns `None` once this server's consensus has stopped.
     pub async fn next(&mut self) -> Option<Update<M>> {
         if self.missed.load(Ordering::Acquire) { self.try_next() } else { self.updates.recv().await }
@@ -63,21 +63,21 @@ impl<M: Machine> Changes<M> {
 
 /// The set of watchers.
 #[derive(Default)]
-pub(super) struct Watchers<M: Machine> {
+pub(super) struct Watchers<M: ReplicatedState> {
     // Locked while watchers are notified, which never blocks.
     all: Mutex<Vec<Watcher<M>>>,
 }
 
 type ChangeFilter<C> = Box<dyn Fn(&C) -> bool + Send>;
 
-struct Watcher<M: Machine> {
+struct Watcher<M: ReplicatedState> {
     concerns: ChangeFilter<M::Change>,
     updates: mpsc::Sender<Update<M>>,
     /// Set when an update was dropped because the watcher's queue was full.
     missed: Arc<AtomicBool>,
 }
 
-impl<M: Machine> Watchers<M> {
+impl<M: ReplicatedState> Watchers<M> {
     /// Adds a watcher that receives every entry with at least one change for which `concerns`
     /// returns true.
     pub(super) fn add(&self, concerns: impl Fn(&M::Change) -> bool + Send + 'static) -> Changes<M> {

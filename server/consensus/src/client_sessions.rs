@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use muster_state::planted::{Bug, is_planted};
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::proposal::{Outcome, ProposalHeader, WINDOW};
 use super::types::ServerId;
 
 /// The sessions of all servers.
 #[derive(Clone)]
-pub(super) struct ClientSessions<M: Machine> {
+pub(super) struct ClientSessions<M: ReplicatedState> {
     pub(super) servers: BTreeMap<ServerId, Session<M::Reply>>,
 }
 
@@ -51,7 +51,7 @@ impl<R> Session<R> {
     }
 }
 
-impl<M: Machine> ClientSessions<M> {
+impl<M: ReplicatedState> ClientSessions<M> {
     /// Applies a proposal at most once; a duplicate gets the stored replies. `term` is the term of
     /// the log entry that contains the proposal.
     ///
@@ -98,7 +98,7 @@ impl<M: Machine> ClientSessions<M> {
     }
 }
 
-impl<M: Machine> Default for ClientSessions<M> {
+impl<M: ReplicatedState> Default for ClientSessions<M> {
     fn default() -> Self {
         Self { servers: BTreeMap::new() }
     }

@@ -31,7 +31,7 @@ use openraft::EntryPayload;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::types::{Entry, LogId, Membership, Peer, SnapshotMeta, StoredMembership, Vote};
 
 pub use batch::{Rendered, batch, pack, parse_batch};
@@ -89,7 +89,7 @@ pub const BATCH_OVERHEAD_BYTES: usize = 384;
 
 /// Encodes an entry as the payload of a storage record.
 #[must_use]
-pub fn render_entry<M: Machine>(entry: &Entry<M>) -> Vec<u8> {
+pub fn render_entry<M: ReplicatedState>(entry: &Entry<M>) -> Vec<u8> {
     let (kind, body) = match &entry.payload {
         EntryPayload::Blank => (BLANK, Cow::Borrowed("")),
         EntryPayload::Normal(batch) => (BATCH, batch.json().into()),
@@ -103,7 +103,7 @@ pub fn render_entry<M: Machine>(entry: &Entry<M>) -> Vec<u8> {
 }
 
 /// Returns the state version that a binary must support to apply `entry`.
-fn required_version<M: Machine>(entry: &Entry<M>) -> Version {
+fn required_version<M: ReplicatedState>(entry: &Entry<M>) -> Version {
     let EntryPayload::Normal(batch) = &entry.payload else { return version::FIRST };
     let commands = batch.parts().iter().flat_map(|part| part.commands.iter());
     commands.map(M::needed).max().unwrap_or(version::FIRST)
@@ -121,7 +121,7 @@ pub fn check_versions<'a>(entries: impl IntoIterator<Item = &'a Vec<u8>>) -> Res
 /// Returns the size in bytes of `entry` when encoded by [`render_entry`]. The size of a membership
 /// entry is an estimate.
 #[must_use]
-pub fn entry_bytes<M: Machine>(entry: &Entry<M>) -> usize {
+pub fn entry_bytes<M: ReplicatedState>(entry: &Entry<M>) -> usize {
     ENTRY_HEAD_BYTES
         + match &entry.payload {
             EntryPayload::Blank => 0,
@@ -134,7 +134,7 @@ pub fn entry_bytes<M: Machine>(entry: &Entry<M>) -> usize {
 ///
 /// # Errors
 /// Returns an [`Error`] if the bytes are malformed or require a newer state version.
-pub fn parse_entry<M: Machine>(index: u64, bytes: &[u8]) -> Result<Entry<M>, Error> {
+pub fn parse_entry<M: ReplicatedState>(index: u64, bytes: &[u8]) -> Result<Entry<M>, Error> {
     let what = "a log entry";
     let (head, body) = bytes.split_at_checked(ENTRY_HEAD_BYTES).ok_or_else(|| Error::form(what, "too short"))?;
     match Version(head[0]) {

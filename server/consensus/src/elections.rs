@@ -20,7 +20,7 @@ use rand_core::Rng as _;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::options::Timings;
 use super::runtime::ElectionRng;
 use super::transport::Transport;
@@ -76,14 +76,14 @@ impl LeaderContact {
 }
 
 /// The task that enables elections and detects the loss of the leader.
-pub(super) struct FailureDetector<M: Machine> {
+pub(super) struct FailureDetector<M: ReplicatedState> {
     pub(super) raft: Raft<M>,
     pub(super) transport: Arc<dyn Transport<M>>,
     pub(super) contact: LeaderContact,
     pub(super) timings: Timings,
 }
 
-impl<M: Machine> FailureDetector<M> {
+impl<M: ReplicatedState> FailureDetector<M> {
     /// Runs until openraft stops.
     pub(super) async fn run(self) {
         let mut metrics = self.raft.server_metrics();

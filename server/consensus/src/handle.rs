@@ -19,7 +19,7 @@ use super::clock::keeper::Timekeeper;
 use super::elections::LeaderContact;
 use super::error::{OpenError, ReadError};
 use super::log_store::LogStore;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::network::Network;
 use super::options::{self, Options};
 use super::peer::PeerHandle;
@@ -47,11 +47,11 @@ pub type Opening = Pin<Box<dyn Future<Output = Result<Consensus<State>, OpenErro
 
 /// A handle to this server's Raft instance. Cheap to clone.
 #[derive(Clone)]
-pub struct Consensus<M: Machine> {
+pub struct Consensus<M: ReplicatedState> {
     inner: Arc<Inner<M>>,
 }
 
-struct Inner<M: Machine> {
+struct Inner<M: ReplicatedState> {
     id: ServerId,
     run: Run,
     raft: Raft<M>,
@@ -68,7 +68,7 @@ struct Inner<M: Machine> {
     running: Running<M>,
 }
 
-impl<M: Machine> Consensus<M> {
+impl<M: ReplicatedState> Consensus<M> {
     /// Opens the data directory, rebuilds the state from the snapshot and log, and starts Raft,
     /// using `transport` to reach the other servers. A new server belongs to no group until a
     /// leader adds it or [`Consensus::initialize`] is called.
@@ -331,7 +331,7 @@ impl<M: Machine> Consensus<M> {
 }
 
 /// Starts an election immediately if this server is the only voter. Returns whether it did.
-async fn elect_if_alone<M: Machine>(raft: &Raft<M>, id: ServerId) -> Result<bool, OpenError> {
+async fn elect_if_alone<M: ReplicatedState>(raft: &Raft<M>, id: ServerId) -> Result<bool, OpenError> {
     let alone = raft.with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([id]));
     if alone.await.map_err(core)? { raft.trigger().elect(false).await.map(|()| true).map_err(core) } else { Ok(false) }
 }

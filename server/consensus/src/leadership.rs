@@ -11,7 +11,7 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::watch;
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::peer_liveness::PeerLiveness;
 use super::types::{LogId, Raft};
 
@@ -19,7 +19,7 @@ use super::types::{LogId, Raft};
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The task that tracks whether this server may act as leader.
-pub(super) struct Leadership<M: Machine> {
+pub(super) struct Leadership<M: ReplicatedState> {
     pub(super) raft: Raft<M>,
     pub(super) applied: watch::Receiver<Option<LogId>>,
     pub(super) term: watch::Sender<Option<u64>>,
@@ -28,7 +28,7 @@ pub(super) struct Leadership<M: Machine> {
     pub(super) lost_after: Duration,
 }
 
-impl<M: Machine> Leadership<M> {
+impl<M: ReplicatedState> Leadership<M> {
     /// Publishes leadership changes until openraft stops.
     pub(super) async fn run(mut self) {
         let mut group = self.raft.server_metrics();

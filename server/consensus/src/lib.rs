@@ -1,6 +1,6 @@
 //! Raft consensus for Muster's servers, built on openraft.
 //!
-//! [`Consensus`] replicates one deterministic state machine, a [`Machine`], across one Raft group.
+//! [`Consensus`] replicates one deterministic state machine, a [`ReplicatedState`], across one Raft group.
 //! Callers on any server use it to propose commands, read the state and watch for changes. It sends
 //! requests to other servers through a [`Transport`], and serves theirs through a [`PeerHandle`].
 //!
@@ -93,7 +93,7 @@ pub use changes::{Changes, Update};
 pub use clock::{Clock, SystemClock};
 pub use error::{ForwardError, OpenError, ProposeError, ReadError};
 pub use handle::{Consensus, Opening, open};
-pub use machine::{Applied, Machine};
+pub use machine::{Applied, ReplicatedState};
 pub use membership::MembershipError;
 pub use options::{Options, Timings};
 pub use peer::{PeerError, PeerHandle, Sender};

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::types::Entry;
 
 /// Maximum total encoded size of the cached log entries, in bytes. Their parsed form uses about
@@ -17,12 +17,12 @@ const APPLIED_ENTRIES_MIN: u64 = 16;
 
 /// A contiguous range of entries that ends with the last entry of the log.
 #[derive(Default)]
-pub(super) struct LogCache<M: Machine> {
+pub(super) struct LogCache<M: ReplicatedState> {
     entries: VecDeque<(Entry<M>, usize)>,
     bytes: usize,
 }
 
-impl<M: Machine> LogCache<M> {
+impl<M: ReplicatedState> LogCache<M> {
     /// Returns the index of the oldest cached entry.
     pub(super) fn first(&self) -> Option<u64> {
         self.entries.front().map(|(entry, _)| entry.log_id.index)

@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use super::codec;
 use super::log_cache::LogCache;
 use super::log_progress::LogProgress;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::types::{Entry, LogId, TypeConfig, Vote};
 
 /// Maximum bytes of entries in one message to a peer. openraft limits messages by entry count only,
@@ -23,7 +23,7 @@ use super::types::{Entry, LogId, TypeConfig, Vote};
 pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 
 /// The implementation of openraft's log storage. All calls come from one task, in order.
-pub struct LogStore<M: Machine> {
+pub struct LogStore<M: ReplicatedState> {
     reader: LogReader<M>,
     committed: Option<LogId>,
     purged: Option<LogId>,
@@ -35,14 +35,14 @@ pub struct LogStore<M: Machine> {
 
 /// A reader of log entries, used to replicate and apply them.
 #[derive(Clone)]
-pub struct LogReader<M: Machine> {
+pub struct LogReader<M: ReplicatedState> {
     store: Store,
     /// The last saved vote.
     vote: watch::Sender<Option<Vote>>,
     cache: Arc<Mutex<LogCache<M>>>,
 }
 
-impl<M: Machine> LogStore<M> {
+impl<M: ReplicatedState> LogStore<M> {
     /// Wraps the opened store. `saved` reports the last index covered by a durable
     /// snapshot; no entry beyond it is purged.
     ///
@@ -116,7 +116,7 @@ impl<M: Machine> LogStore<M> {
     }
 }
 
-impl<M: Machine> LogReader<M> {
+impl<M: ReplicatedState> LogReader<M> {
     fn cache(&self) -> MutexGuard<'_, LogCache<M>> {
         // Nothing is awaited and nothing can panic while the lock is held.
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
@@ -133,7 +133,7 @@ impl<M: Machine> LogReader<M> {
     }
 }
 
-impl<M: Machine> RaftLogReader<TypeConfig<M>> for LogReader<M> {
+impl<M: ReplicatedState> RaftLogReader<TypeConfig<M>> for LogReader<M> {
     async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry<M>>, io::Error>
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
@@ -168,7 +168,7 @@ impl<M: Machine> RaftLogReader<TypeConfig<M>> for LogReader<M> {
     }
 }
 
-impl<M: Machine> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
+impl<M: ReplicatedState> RaftLogStorage<TypeConfig<M>> for LogStore<M> {
     type LogReader = LogReader<M>;
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig<M>>, io::Error> {

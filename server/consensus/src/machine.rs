@@ -22,7 +22,7 @@ pub struct Applied<R, C> {
 ///
 /// This is a trait so that tests can substitute a small state machine, and so that `muster-state`
 /// does not depend on this crate.
-pub trait Machine: Clone + Default + Send + Sync + 'static {
+pub trait ReplicatedState: Clone + Default + Send + Sync + 'static {
     /// A command and its arguments. Its JSON encoding must stay stable for years: see
     /// [`super::codec`].
     type Command: Clone + Serialize + DeserializeOwned + Send + Sync + 'static;
@@ -85,7 +85,7 @@ pub trait Machine: Clone + Default + Send + Sync + 'static {
     /// Returns a message, without secrets, if the state cannot be serialized.
     fn to_snapshot(&self) -> Result<Vec<u8>, String>;
 
-    /// Restores a state from the output of [`Machine::to_snapshot`].
+    /// Restores a state from the output of [`ReplicatedState::to_snapshot`].
     ///
     /// # Errors
     /// Returns a message, without secrets, if the bytes are not a state that this binary supports.

@@ -12,7 +12,7 @@ use openraft_rt_tokio::TokioInstant;
 
 use super::error::ReadError;
 use super::handle::Consensus;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::peer::{is_leader, read_index};
 use super::types::{Membership, Peer, ServerId, TypeConfig};
 
@@ -68,7 +68,7 @@ pub enum MembershipError {
     Unavailable,
 }
 
-impl<M: Machine> Consensus<M> {
+impl<M: ReplicatedState> Consensus<M> {
     /// Adds a learner, which receives the log but does not vote. Returns when the change is
     /// committed, without waiting for the server to catch up. Does nothing if it is already a
     /// member.
@@ -264,7 +264,7 @@ impl<M: Machine> Consensus<M> {
 
 /// Returns whether `error` is temporary: the leader has yet to renew its lease or to commit the
 /// first entry of its term.
-fn is_transient<M: Machine>(error: &ClientWriteError<TypeConfig<M>>) -> bool {
+fn is_transient<M: ReplicatedState>(error: &ClientWriteError<TypeConfig<M>>) -> bool {
     match error {
         ClientWriteError::ForwardToLeader(to) => to.reason == ForwardReason::LeaseExpired,
         ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_)) => true,
@@ -272,7 +272,7 @@ fn is_transient<M: Machine>(error: &ClientWriteError<TypeConfig<M>>) -> bool {
     }
 }
 
-fn membership_error<M: Machine>(error: ClientWriteError<TypeConfig<M>>) -> MembershipError {
+fn membership_error<M: ReplicatedState>(error: ClientWriteError<TypeConfig<M>>) -> MembershipError {
     match error {
         ClientWriteError::ForwardToLeader(to) => MembershipError::NotLeader { leader: to.leader_id },
         // The entry may still commit under another leader.

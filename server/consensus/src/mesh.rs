@@ -12,7 +12,7 @@ use muster_storage::directory::DataDirectory;
 use tempfile::TempDir;
 
 use super::error::{ForwardError, ReadError};
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::machine::test_machine::{TestMachine, Write};
 use super::options::Timings;
 use super::proposal::{Forwarded, Proposal};
@@ -36,12 +36,12 @@ const TIMINGS: Timings = Timings {
 
 /// An in-memory network between test servers.
 #[derive(Clone, Default)]
-pub struct Mesh<M: Machine = TestMachine> {
+pub struct Mesh<M: ReplicatedState = TestMachine> {
     inner: Arc<Mutex<Routes<M>>>,
 }
 
 #[derive(Default)]
-struct Routes<M: Machine> {
+struct Routes<M: ReplicatedState> {
     servers: BTreeMap<ServerId, PeerHandle<M>>,
     cut: BTreeSet<(ServerId, ServerId)>,
     /// Servers that never receive the responses to their forwarded proposals.
@@ -50,7 +50,7 @@ struct Routes<M: Machine> {
     misled: BTreeSet<ServerId>,
 }
 
-impl<M: Machine> Mesh<M> {
+impl<M: ReplicatedState> Mesh<M> {
     /// Returns the transport for server `from`.
     pub fn end(&self, from: ServerId) -> MeshEnd<M> {
         MeshEnd { from, mesh: self.clone() }
@@ -104,12 +104,12 @@ impl<M: Machine> Mesh<M> {
 
 /// One server's transport on the in-memory network.
 #[derive(Clone)]
-pub struct MeshEnd<M: Machine = TestMachine> {
+pub struct MeshEnd<M: ReplicatedState = TestMachine> {
     from: ServerId,
     mesh: Mesh<M>,
 }
 
-impl<M: Machine> MeshEnd<M> {
+impl<M: ReplicatedState> MeshEnd<M> {
     /// Simulates delivery of the response `answer` from server `to`. Fails if the route was cut
     /// while that server was handling the request.
     fn answered<T>(&self, to: ServerId, answer: T) -> Result<T, TransportError> {
@@ -118,7 +118,7 @@ impl<M: Machine> MeshEnd<M> {
 }
 
 #[async_trait::async_trait]
-impl<M: Machine> Transport<M> for MeshEnd<M> {
+impl<M: ReplicatedState> Transport<M> for MeshEnd<M> {
     async fn append_entries(
         &self,
         to: u64,

@@ -11,7 +11,7 @@ use openraft::raft::{self, AppendError, AppendResult, SnapshotResponse};
 
 use super::codec;
 use super::log_progress::LogProgress;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::options::SNAPSHOT_CHUNK_BYTES;
 use super::peer_liveness::PeerLiveness;
 use super::transport::{
@@ -26,13 +26,13 @@ const BYTES_PER_HEARTBEAT: usize = 128 * 1024;
 type RpcError<M> = RPCError<TypeConfig<M>>;
 
 /// The factory of openraft's network clients.
-pub struct Network<M: Machine> {
+pub struct Network<M: ReplicatedState> {
     pub(super) transport: Arc<dyn Transport<M>>,
     pub(super) liveness: PeerLiveness,
     pub(super) log_progress: LogProgress,
 }
 
-impl<M: Machine> RaftNetworkFactory<TypeConfig<M>> for Network<M> {
+impl<M: ReplicatedState> RaftNetworkFactory<TypeConfig<M>> for Network<M> {
     type Network = PeerClient<M>;
 
     async fn new_client(&mut self, to: ServerId, peer: &Peer) -> PeerClient<M> {
@@ -47,7 +47,7 @@ impl<M: Machine> RaftNetworkFactory<TypeConfig<M>> for Network<M> {
 }
 
 /// openraft's network client for one peer.
-pub struct PeerClient<M: Machine> {
+pub struct PeerClient<M: ReplicatedState> {
     to: ServerId,
     peer: Peer,
     transport: Arc<dyn Transport<M>>,
@@ -55,7 +55,7 @@ pub struct PeerClient<M: Machine> {
     log_progress: LogProgress,
 }
 
-impl<M: Machine> PeerClient<M> {
+impl<M: ReplicatedState> PeerClient<M> {
     /// Awaits `request` for up to `timeout`, and records the result in the peer liveness tracker.
     /// `is_ack` returns whether a response means that the peer accepts this server as leader or
     /// grants it a vote.
@@ -99,14 +99,14 @@ impl<M: Machine> PeerClient<M> {
 /// Converts a transport error to openraft's RPC error. A timeout becomes `Network`, which openraft
 /// retries immediately at first. Any other error becomes `Unreachable`, which makes openraft back
 /// off.
-fn rpc_error<M: Machine>(error: TransportError) -> RpcError<M> {
+fn rpc_error<M: ReplicatedState>(error: TransportError) -> RpcError<M> {
     match error {
         TransportError::TimedOut => NetworkError::new(&error).into(),
         _ => Unreachable::new(&error).into(),
     }
 }
 
-impl<M: Machine> RaftNetworkV2<TypeConfig<M>> for PeerClient<M> {
+impl<M: ReplicatedState> RaftNetworkV2<TypeConfig<M>> for PeerClient<M> {
     type SnapshotData = Vec<u8>;
 
     async fn append_entries(

@@ -14,7 +14,7 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use super::clock::keeper::Timekeeper;
 use super::elections::LeaderContact;
 use super::error::{ForwardError, ReadError};
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::proposal::{Forwarded, Proposal};
 use super::proposer::ForwardedProposal;
 use super::snapshot_receiver::{SnapshotReceiver, UnexpectedChunk};
@@ -31,7 +31,7 @@ use super::types::{Raft, ServerId, Snapshot, Vote};
 /// In each method, `from` is the sender as authenticated by the transport. Only voters may send
 /// Raft protocol messages, such as `AppendEntries`. Any member may send the other requests.
 #[derive(Clone)]
-pub struct PeerHandle<M: Machine> {
+pub struct PeerHandle<M: ReplicatedState> {
     raft: Raft<M>,
     shared: Arc<Shared<M>>,
     arrived: mpsc::Sender<ForwardedProposal<M>>,
@@ -93,7 +93,7 @@ impl From<PeerError> for TransportError {
     }
 }
 
-impl<M: Machine> PeerHandle<M> {
+impl<M: ReplicatedState> PeerHandle<M> {
     pub(super) fn new(
         raft: Raft<M>,
         shared: Arc<Shared<M>>,
@@ -327,14 +327,14 @@ impl<M: Machine> PeerHandle<M> {
 
 /// Rejects an `AppendEntries` request whose entry indices are not consecutive. openraft does not
 /// check this, and a gap in the log would terminate the process.
-fn refuse_gaps<M: Machine>(rpc: &AppendRequest<M>) -> Result<(), PeerError> {
+fn refuse_gaps<M: ReplicatedState>(rpc: &AppendRequest<M>) -> Result<(), PeerError> {
     let first = rpc.prev_log_id.map_or(0, |previous| previous.index + 1);
     let misplaced = (first..).zip(&rpc.entries).find(|(expected, entry)| entry.log_id.index != *expected);
     misplaced.map_or(Ok(()), |(_, entry)| Err(PeerError::Gap { index: entry.log_id.index }))
 }
 
 /// Confirms leadership with a quorum, and returns the index that a linearizable read must wait for.
-pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadError> {
+pub(super) async fn read_index<M: ReplicatedState>(raft: &Raft<M>) -> Result<u64, ReadError> {
     let alone =
         raft.metrics().borrow_watched().last_applied.filter(|_| is_planted(Bug::ReadWithoutQuorum) && is_leader(raft));
     if let Some(id) = alone {
@@ -351,7 +351,7 @@ pub(super) async fn read_index<M: Machine>(raft: &Raft<M>) -> Result<u64, ReadEr
 }
 
 /// Returns whether this server considers itself the leader.
-pub(super) fn is_leader<M: Machine>(raft: &Raft<M>) -> bool {
+pub(super) fn is_leader<M: ReplicatedState>(raft: &Raft<M>) -> bool {
     raft.metrics().borrow_watched().state == ServerState::Leader
 }
 

@@ -16,11 +16,11 @@ use super::client_sessions::ClientSessions;
 use super::codec::{self, Rendered};
 use super::error::ProposeError;
 use super::handle::Consensus;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::proposal::{Outcome, Proposal, ProposalId, WINDOW};
 use super::types::ServerId;
 
-impl<M: Machine> Consensus<M> {
+impl<M: ReplicatedState> Consensus<M> {
     /// Proposes one command and waits up to `within` for its reply. Can be called on any server of
     /// the Raft group. On success, the command has been applied exactly once, and its effects are
     /// readable on this server.
@@ -78,15 +78,15 @@ impl<M: Machine> Consensus<M> {
 }
 
 /// The bounded queue of commands waiting for the proposer.
-pub(super) struct CommandQueue<M: Machine> {
+pub(super) struct CommandQueue<M: ReplicatedState> {
     /// The free capacity, in units of [`batcher::QUEUE_UNIT_BYTES`].
     pub(super) room: Arc<Semaphore>,
-    /// Notified for each command that must not be delayed: see [`Machine::can_wait`].
+    /// Notified for each command that must not be delayed: see [`ReplicatedState::can_wait`].
     pub(super) urgent: Arc<Notify>,
     sender: RwLock<Option<mpsc::Sender<QueuedCommand<M>>>>,
 }
 
-impl<M: Machine> CommandQueue<M> {
+impl<M: ReplicatedState> CommandQueue<M> {
     /// Creates a command queue, and the receiver from which the proposer task reads it.
     pub(super) fn new() -> (Self, mpsc::Receiver<QueuedCommand<M>>) {
         let units = batcher::QUEUE_BYTES_MAX / batcher::QUEUE_UNIT_BYTES;
@@ -115,7 +115,7 @@ impl<M: Machine> CommandQueue<M> {
 }
 
 /// A queued command that is not yet part of a proposal.
-pub(super) struct QueuedCommand<M: Machine> {
+pub(super) struct QueuedCommand<M: ReplicatedState> {
     pub(super) command: Rendered<M>,
     /// The only term in which the command may be applied.
     pub(super) fence: Option<u64>,
@@ -123,7 +123,7 @@ pub(super) struct QueuedCommand<M: Machine> {
 }
 
 /// A caller that waits for a reply.
-pub(super) struct Caller<M: Machine> {
+pub(super) struct Caller<M: ReplicatedState> {
     pub(super) reply: oneshot::Sender<Result<M::Reply, ProposeError>>,
     cancellation: Arc<Cancellation>,
     /// The queue capacity reserved for the caller's command. It is released when the command
@@ -131,7 +131,7 @@ pub(super) struct Caller<M: Machine> {
     _room: OwnedSemaphorePermit,
 }
 
-impl<M: Machine> Caller<M> {
+impl<M: ReplicatedState> Caller<M> {
     /// Releases the caller's queue capacity, then sends the result.
     pub(super) fn answer(self, answer: Result<M::Reply, ProposeError>) {
         let Self { reply, _room, .. } = self;
@@ -172,19 +172,19 @@ impl Cancellation {
 }
 
 /// This server's proposals that have no reply yet.
-pub(super) struct PendingProposals<M: Machine> {
+pub(super) struct PendingProposals<M: ReplicatedState> {
     server: ServerId,
     generation: u64,
     proposals: Mutex<Proposals<M>>,
 }
 
-struct Proposals<M: Machine> {
+struct Proposals<M: ReplicatedState> {
     next: u64,
     owed: BTreeMap<u64, Pending<M>>,
 }
 
 /// A proposal and its callers, in the order of its commands.
-struct Pending<M: Machine> {
+struct Pending<M: ReplicatedState> {
     proposal: Proposal<M>,
     fence: Option<u64>,
     callers: Vec<Caller<M>>,
@@ -204,7 +204,7 @@ enum Delivery {
     Unknown,
 }
 
-impl<M: Machine> Pending<M> {
+impl<M: ReplicatedState> Pending<M> {
     /// Prepares the proposal for sending by removing cancelled commands. Returns false if no caller
     /// is still waiting.
     fn claim(&mut self) -> bool {
@@ -254,7 +254,7 @@ impl<M: Machine> Pending<M> {
     }
 }
 
-impl<M: Machine> PendingProposals<M> {
+impl<M: ReplicatedState> PendingProposals<M> {
     /// Creates an empty set of proposals for `server`. `generation` is the number of times that
     /// server has started.
     pub(super) fn new(server: ServerId, generation: u64) -> Self {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::batcher::{COMMAND_BYTES_MAX, ENTRY_BYTES_TARGET, ENTRY_COMMANDS_MAX};
 use super::error::ProposeError;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::types::ServerId;
 
 /// Maximum number of pending proposals per server. It also limits how many replies the replicated
@@ -31,7 +31,7 @@ pub struct ProposalId {
 
 /// Commands that one server accepted and proposes together. Cheap to clone.
 #[derive(Clone)]
-pub struct Proposal<M: Machine> {
+pub struct Proposal<M: ReplicatedState> {
     /// The proposal's id.
     pub id: ProposalId,
     pub(super) commands: Arc<[M::Command]>,
@@ -39,7 +39,7 @@ pub struct Proposal<M: Machine> {
     pub(super) json: Arc<str>,
 }
 
-impl<M: Machine> Proposal<M> {
+impl<M: ReplicatedState> Proposal<M> {
     /// Returns the commands in the order in which they are applied. Never empty.
     #[must_use]
     pub fn commands(&self) -> &[M::Command] {
@@ -60,7 +60,7 @@ impl<M: Machine> Proposal<M> {
 }
 
 // Hides the commands, which may contain data that must not be logged.
-impl<M: Machine> std::fmt::Debug for Proposal<M> {
+impl<M: ReplicatedState> std::fmt::Debug for Proposal<M> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Proposal({:?}, {} commands)", self.id, self.commands.len())
     }
@@ -76,7 +76,7 @@ pub struct ProposalHeader {
 }
 
 /// The outcome of a proposal when its entry was applied; the same on every server.
-pub(super) enum Outcome<M: Machine> {
+pub(super) enum Outcome<M: ReplicatedState> {
     /// The proposal has been applied. Holds one reply per command.
     Done(Arc<[M::Reply]>),
     /// The proposal was restricted to a Raft term that has ended; nothing was applied.
@@ -86,7 +86,7 @@ pub(super) enum Outcome<M: Machine> {
     Dead,
 }
 
-impl<M: Machine> Outcome<M> {
+impl<M: ReplicatedState> Outcome<M> {
     /// Returns the replies, or the error to report to the callers.
     pub(super) fn replies(&self) -> Result<&[M::Reply], ProposeError> {
         match self {

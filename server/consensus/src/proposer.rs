@@ -32,7 +32,7 @@ use super::batcher::{ENTRY_COMMANDS_MAX, EntrySize};
 use super::clock::keeper::Timekeeper;
 use super::codec;
 use super::error::{ForwardError, ProposeError};
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::pending::{PendingProposals, QueuedCommand};
 use super::proposal::{Forwarded, Proposal};
 use super::state_machine::Shared;
@@ -62,7 +62,7 @@ const REJECTED_BACKOFF: Duration = Duration::from_millis(20);
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A proposal forwarded by another server.
-pub(super) struct ForwardedProposal<M: Machine> {
+pub(super) struct ForwardedProposal<M: ReplicatedState> {
     pub(super) proposal: Proposal<M>,
     pub(super) done: oneshot::Sender<Result<Forwarded, ForwardError>>,
 }
@@ -71,7 +71,7 @@ pub(super) struct ForwardedProposal<M: Machine> {
 type Proposals<M> = Vec<(Option<u64>, Proposal<M>)>;
 
 /// The dependencies and input queues of the proposer task.
-pub(super) struct Proposer<M: Machine> {
+pub(super) struct Proposer<M: ReplicatedState> {
     pub(super) raft: Raft<M>,
     pub(super) shared: Arc<Shared<M>>,
     pub(super) pending: Arc<PendingProposals<M>>,
@@ -92,7 +92,7 @@ pub(super) struct Proposer<M: Machine> {
 }
 
 /// The mutable state of the proposer task.
-struct ProposerState<M: Machine> {
+struct ProposerState<M: ReplicatedState> {
     parts: Proposer<M>,
     group: ServerMetricsReceiver<M>,
     applied: watch::Receiver<Option<LogId>>,
@@ -116,7 +116,7 @@ struct ProposerState<M: Machine> {
 }
 
 /// An event that wakes the proposer task.
-enum Event<M: Machine> {
+enum Event<M: ReplicatedState> {
     ForwardEnded(u64, ForwardOutcome),
     EntryEnded(EntryEnd),
     Local(QueuedCommand<M>),
@@ -125,7 +125,7 @@ enum Event<M: Machine> {
     CoreGone,
 }
 
-impl<M: Machine> Proposer<M> {
+impl<M: ReplicatedState> Proposer<M> {
     /// Runs until the queue is closed and drained, or openraft stops.
     pub(super) async fn run(self) {
         let pending = self.pending.clone();
@@ -152,7 +152,7 @@ impl<M: Machine> Proposer<M> {
     }
 }
 
-impl<M: Machine> ProposerState<M> {
+impl<M: ReplicatedState> ProposerState<M> {
     async fn run(&mut self) {
         loop {
             self.refresh_role();

@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::error::ReadError;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::peer;
 use super::transport::{Transport, with_timeout};
 use super::types::{LogId, Peer, Raft, ServerId};
@@ -34,14 +34,14 @@ const ROUND_PAUSE: Duration = Duration::from_millis(20);
 const ROUND_PAUSE_MAX: Duration = Duration::from_millis(160);
 
 /// The task that serves linearizable reads in `ReadIndex` rounds.
-pub(super) struct Reads<M: Machine> {
+pub(super) struct Reads<M: ReplicatedState> {
     pub(super) raft: Raft<M>,
     pub(super) transport: Arc<dyn Transport<M>>,
     pub(super) applied: watch::Receiver<Option<LogId>>,
     pub(super) queue: mpsc::Receiver<oneshot::Sender<()>>,
 }
 
-impl<M: Machine> Reads<M> {
+impl<M: ReplicatedState> Reads<M> {
     /// Runs until the queue is closed or openraft stops. Waiting readers are then dropped
     /// unanswered.
     pub(super) async fn run(mut self) {

@@ -21,14 +21,14 @@ use super::clock::Clock;
 use super::codec;
 use super::error::OpenError;
 use super::log_store::{LogStore, unreadable};
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::options::Options;
 use super::proposal::ProposalId;
 use super::state_machine::{Shared, StateMachine};
 use super::types::{Entry, LogId, Peers, ServerId, Vote, single_voter};
 
 /// The log and state of a stopped server. Owns the data directory until it is closed.
-pub struct StoppedServer<M: Machine> {
+pub struct StoppedServer<M: ReplicatedState> {
     id: ServerId,
     directory: DataDirectory,
     thread: StoreThread,
@@ -39,7 +39,7 @@ pub struct StoppedServer<M: Machine> {
     clock: Arc<dyn Clock>,
 }
 
-impl<M: Machine> StoppedServer<M> {
+impl<M: ReplicatedState> StoppedServer<M> {
     /// Loads a stopped server's snapshot and log without modifying them.
     ///
     /// # Errors

@@ -3,8 +3,8 @@
 //!
 //! The Raft log is divided into windows with a fixed number of entries, and each window gets one
 //! hash. The hash covers the replies to the window's commands and the records that they changed
-//! ([`Machine::hash_changed`]). It also covers one part of the state, whether changed or not
-//! ([`Machine::hash_part`]).
+//! ([`ReplicatedState::hash_changed`]). It also covers one part of the state, whether changed or not
+//! ([`ReplicatedState::hash_part`]).
 //!
 //! Hashes are kept only in memory. A server that starts from a snapshot in the middle of a window
 //! has no hash for that window.
@@ -14,7 +14,7 @@ use std::collections::{BTreeSet, VecDeque};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 
 /// The number of log entries covered by each state hash. Servers compare these hashes to detect
 /// divergence.
@@ -36,7 +36,7 @@ pub struct Checkpoint {
 
 /// The state hashes that this server has computed since it started.
 #[derive(Clone)]
-pub(super) struct StateHashes<M: Machine> {
+pub(super) struct StateHashes<M: ReplicatedState> {
     /// The hash input for the current range (window) of log entries. `None` if the server started
     /// in the middle of that range.
     open: Option<Window<M>>,
@@ -45,14 +45,14 @@ pub(super) struct StateHashes<M: Machine> {
 
 /// The input collected so far for the state hash of the current range of log entries.
 #[derive(Clone)]
-struct Window<M: Machine> {
+struct Window<M: ReplicatedState> {
     replies: Sha256,
     /// The records changed by the current range of log entries. Each record is hashed once, however
     /// often it changed.
     changed: BTreeSet<M::Change>,
 }
 
-impl<M: Machine> Window<M> {
+impl<M: ReplicatedState> Window<M> {
     fn new() -> Self {
         Self { replies: Sha256::new(), changed: BTreeSet::new() }
     }
@@ -65,7 +65,7 @@ impl<M: Machine> Window<M> {
     }
 }
 
-impl<M: Machine> StateHashes<M> {
+impl<M: ReplicatedState> StateHashes<M> {
     /// Creates the hasher for a state that has applied the log up to `index`.
     pub(super) fn after(index: Option<u64>) -> Self {
         let is_at_an_end = index.is_none_or(|index| index % WINDOW_ENTRIES == 0);

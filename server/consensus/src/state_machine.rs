@@ -1,5 +1,5 @@
 //! openraft's state machine: applies committed entries to the in-memory state, and replies to the
-//! waiting callers. Also implements [`Machine`] for the fleet's [`State`].
+//! waiting callers. Also implements [`ReplicatedState`] for the fleet's [`State`].
 //!
 //! The state is not durable by itself. At startup it is rebuilt from the newest intact snapshot and
 //! the log after it.
@@ -31,7 +31,7 @@ use super::clock::{Clock as _, SystemClock};
 use super::codec;
 use super::error::OpenError;
 use super::log_progress::LogProgress;
-use super::machine::{Applied, Machine};
+use super::machine::{Applied, ReplicatedState};
 use super::pending::PendingProposals;
 use super::proposal::Outcome;
 use super::state_hash::{Checkpoint, StateHashes};
@@ -53,9 +53,9 @@ thread_local! {
 }
 
 /// The state and its position in the log, shared between the applying task and readers.
-pub struct Shared<M: Machine> {
+pub struct Shared<M: ReplicatedState> {
     current: RwLock<Current<M>>,
-    /// A copy of [`Machine::latest`], written while `current` is locked.
+    /// A copy of [`ReplicatedState::latest`], written while `current` is locked.
     latest_ms: AtomicU64,
     /// The runtime that runs Raft, if it can move its tasks to another thread.
     runtime: Option<runtime::Id>,
@@ -70,7 +70,7 @@ pub struct Shared<M: Machine> {
 
 /// The replicated state at one position of the log.
 #[derive(Clone)]
-pub struct Current<M: Machine> {
+pub struct Current<M: ReplicatedState> {
     /// The state machine.
     pub machine: M,
     /// The last applied entry.
@@ -83,7 +83,7 @@ pub struct Current<M: Machine> {
     hashes: StateHashes<M>,
 }
 
-impl<M: Machine> Current<M> {
+impl<M: ReplicatedState> Current<M> {
     fn fresh() -> Self {
         let (last_applied, membership) = Default::default();
         let (sessions, hashes) = (ClientSessions::default(), StateHashes::after(None));
@@ -108,7 +108,7 @@ impl<M: Machine> Current<M> {
     }
 }
 
-impl<M: Machine> Shared<M> {
+impl<M: ReplicatedState> Shared<M> {
     /// Locks the state for reading. Hold the guard briefly and never across an await: it blocks
     /// applying.
     pub fn read(&self) -> RwLockReadGuard<'_, Current<M>> {
@@ -272,21 +272,21 @@ fn multi_thread_runtime() -> Option<runtime::Id> {
 }
 
 /// The results of an entry, collected to notify callers and watchers afterwards.
-struct EntryResults<M: Machine> {
+struct EntryResults<M: ReplicatedState> {
     changes: Vec<M::Change>,
     own: Vec<(u64, Outcome<M>)>,
 }
 
 /// The openraft state machine, which applies log entries to the replicated state and takes
 /// snapshots of it.
-pub struct StateMachine<M: Machine> {
+pub struct StateMachine<M: ReplicatedState> {
     shared: Arc<Shared<M>>,
     snapshots: Snapshots,
     saved: watch::Sender<Option<u64>>,
     log_progress: LogProgress,
 }
 
-impl<M: Machine> StateMachine<M> {
+impl<M: ReplicatedState> StateMachine<M> {
     /// Opens the state machine from the newest intact snapshot. Without a snapshot, the state
     /// starts empty.
     ///
@@ -342,7 +342,7 @@ impl<M: Machine> StateMachine<M> {
     }
 }
 
-impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
+impl<M: ReplicatedState> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
     type SnapshotData = Vec<u8>;
     type SnapshotBuilder = SnapshotBuilder<M>;
 
@@ -391,7 +391,7 @@ impl<M: Machine> RaftStateMachine<TypeConfig<M>> for StateMachine<M> {
     }
 }
 
-impl Machine for State {
+impl ReplicatedState for State {
     type Command = CommandEnvelope;
     type Reply = Result<Reply, Refusal>;
     type Change = Change;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use muster_storage::durable::Counters;
 use openraft::{RaftMetrics, ServerState};
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::peer_liveness::PeerLiveness;
 use super::types::{Peer, ServerId, TypeConfig};
 
@@ -116,7 +116,7 @@ impl Status {
         self.margin(&self.voters().collect(), within_ms).is_enough()
     }
 
-    pub(super) fn new<M: Machine>(
+    pub(super) fn new<M: ReplicatedState>(
         metrics: &RaftMetrics<TypeConfig<M>>,
         counters: &Counters,
         liveness: &PeerLiveness,
@@ -142,7 +142,7 @@ impl Status {
     }
 }
 
-fn role<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> Role {
+fn role<M: ReplicatedState>(metrics: &RaftMetrics<TypeConfig<M>>) -> Role {
     if metrics.running_state.is_err() {
         return Role::Stopped;
     }
@@ -156,11 +156,11 @@ fn role<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> Role {
 }
 
 /// Returns the members according to this server's log, without liveness or clock information.
-pub(super) fn group<M: Machine>(metrics: &RaftMetrics<TypeConfig<M>>) -> BTreeMap<ServerId, Member> {
+pub(super) fn group<M: ReplicatedState>(metrics: &RaftMetrics<TypeConfig<M>>) -> BTreeMap<ServerId, Member> {
     members(metrics, &PeerLiveness::new(metrics.id), |_| None)
 }
 
-fn members<M: Machine>(
+fn members<M: ReplicatedState>(
     metrics: &RaftMetrics<TypeConfig<M>>,
     liveness: &PeerLiveness,
     clock_offset: impl Fn(ServerId) -> Option<i64>,

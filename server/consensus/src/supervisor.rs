@@ -11,7 +11,7 @@ use muster_storage::snapshots::Snapshots;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::Fatal;
 
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::types::{LogId, Raft, TypeConfig};
 
 /// The number of bytes appended to the Raft log that triggers a snapshot, regardless of the number
@@ -23,7 +23,7 @@ const BYTES_BETWEEN_SNAPSHOTS: u64 = 64 * 1024 * 1024;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The task that supervises openraft and limits the size of the log.
-pub(super) struct Supervisor<M: Machine> {
+pub(super) struct Supervisor<M: ReplicatedState> {
     pub(super) raft: Raft<M>,
     pub(super) counters: Arc<Counters>,
     pub(super) snapshots: Snapshots,
@@ -41,7 +41,7 @@ struct LastSnapshot {
     asked: bool,
 }
 
-impl<M: Machine> Supervisor<M> {
+impl<M: ReplicatedState> Supervisor<M> {
     /// Supervises openraft until it stops.
     pub(super) async fn run(self) {
         let (metrics, mut group) = (self.raft.metrics(), self.raft.server_metrics());

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::clock::keeper::Timekeeper;
 use super::elections::{FailureDetector, LeaderContact};
 use super::leadership::Leadership;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::options::Timings;
 use super::peer_liveness::PeerLiveness;
 use super::pending::{CommandQueue, PendingProposals};
@@ -57,7 +57,7 @@ impl Parts {
 
     /// Stops openraft, the background tasks and the storage. The data directory is unlocked only
     /// after the last write to it.
-    pub(super) async fn stop<M: Machine>(self, raft: Raft<M>) {
+    pub(super) async fn stop<M: ReplicatedState>(self, raft: Raft<M>) {
         let Self { proposer, helpers, disk, closing: _, stopping } = self;
         stopping.store(true, Ordering::Release);
         proposer.abort();
@@ -76,14 +76,14 @@ impl Parts {
 }
 
 /// Owns the running Raft background tasks and storage, and stops them when dropped.
-pub(super) struct Running<M: Machine> {
+pub(super) struct Running<M: ReplicatedState> {
     parts: Mutex<Option<Parts>>,
     raft: Raft<M>,
     runtime: Handle,
     process: Option<Arc<dyn Simulated>>,
 }
 
-impl<M: Machine> Running<M> {
+impl<M: ReplicatedState> Running<M> {
     /// Takes ownership of the tasks and storage so that the caller can stop them. Returns `None`
     /// after the first call.
     pub(super) fn take(&self) -> Option<Parts> {
@@ -91,7 +91,7 @@ impl<M: Machine> Running<M> {
     }
 }
 
-impl<M: Machine> Drop for Running<M> {
+impl<M: ReplicatedState> Drop for Running<M> {
     fn drop(&mut self) {
         if let Some(parts) = self.take() {
             let _entered = self.runtime.enter();
@@ -104,7 +104,7 @@ impl<M: Machine> Drop for Running<M> {
 }
 
 /// The dependencies shared by all background tasks.
-pub(super) struct Tasks<'a, M: Machine> {
+pub(super) struct Tasks<'a, M: ReplicatedState> {
     pub(super) raft: &'a Raft<M>,
     pub(super) shared: &'a Arc<Shared<M>>,
     pub(super) pending: &'a Arc<PendingProposals<M>>,
@@ -115,7 +115,7 @@ pub(super) struct Tasks<'a, M: Machine> {
 }
 
 /// The started tasks and their channels.
-pub(super) struct Started<M: Machine> {
+pub(super) struct Started<M: ReplicatedState> {
     pub(super) queue: CommandQueue<M>,
     pub(super) readers: mpsc::Sender<oneshot::Sender<()>>,
     pub(super) arrivals: mpsc::Sender<ForwardedProposal<M>>,
@@ -123,7 +123,7 @@ pub(super) struct Started<M: Machine> {
     pub(super) running: Running<M>,
 }
 
-impl<M: Machine> Tasks<'_, M> {
+impl<M: ReplicatedState> Tasks<'_, M> {
     /// Spawns the background tasks.
     pub(super) fn start(
         &self,

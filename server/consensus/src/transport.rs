@@ -10,7 +10,7 @@ use openraft::raft;
 use serde::{Deserialize, Serialize};
 
 use super::error::{ForwardError, ReadError};
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::proposal::{Forwarded, Proposal};
 use super::types::{LogId, Peer, ServerId, SnapshotMeta, TypeConfig, Vote};
 
@@ -84,13 +84,13 @@ impl VoteRequest {
     }
 }
 
-impl<M: Machine> From<raft::VoteRequest<TypeConfig<M>>> for VoteRequest {
+impl<M: ReplicatedState> From<raft::VoteRequest<TypeConfig<M>>> for VoteRequest {
     fn from(rpc: raft::VoteRequest<TypeConfig<M>>) -> Self {
         Self { vote: rpc.vote, last_log_id: rpc.last_log_id, transfer_from: rpc.leadership_transfer_from }
     }
 }
 
-impl<M: Machine> From<VoteRequest> for raft::VoteRequest<TypeConfig<M>> {
+impl<M: ReplicatedState> From<VoteRequest> for raft::VoteRequest<TypeConfig<M>> {
     fn from(rpc: VoteRequest) -> Self {
         Self { vote: rpc.vote, last_log_id: rpc.last_log_id, leadership_transfer_from: rpc.transfer_from }
     }
@@ -107,13 +107,13 @@ pub struct VoteResponse {
     pub last_log_id: Option<LogId>,
 }
 
-impl<M: Machine> From<raft::VoteResponse<TypeConfig<M>>> for VoteResponse {
+impl<M: ReplicatedState> From<raft::VoteResponse<TypeConfig<M>>> for VoteResponse {
     fn from(response: raft::VoteResponse<TypeConfig<M>>) -> Self {
         Self { vote: response.vote, granted: response.vote_granted, last_log_id: response.last_log_id }
     }
 }
 
-impl<M: Machine> From<VoteResponse> for raft::VoteResponse<TypeConfig<M>> {
+impl<M: ReplicatedState> From<VoteResponse> for raft::VoteResponse<TypeConfig<M>> {
     fn from(response: VoteResponse) -> Self {
         Self::new(response.vote, response.last_log_id, response.granted)
     }
@@ -159,7 +159,7 @@ pub enum TransportError {
 /// An implementation must verify on each connection that the server at the other end is `to`, and
 /// check every [`AppendResponse`] with [`AppendResponse::validate`].
 #[async_trait::async_trait]
-pub trait Transport<M: Machine>: Send + Sync + 'static {
+pub trait Transport<M: ReplicatedState>: Send + Sync + 'static {
     /// Waits until the transport is ready to send messages. This server does not start an election
     /// until then.
     async fn until_open(&self) {}
@@ -249,7 +249,7 @@ fn no_connection<T>(to: ServerId) -> Result<T, TransportError> {
 }
 
 #[async_trait::async_trait]
-impl<M: Machine> Transport<M> for NoPeers {
+impl<M: ReplicatedState> Transport<M> for NoPeers {
     async fn append_entries(
         &self,
         to: u64,

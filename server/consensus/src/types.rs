@@ -13,7 +13,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::codec;
-use super::machine::Machine;
+use super::machine::ReplicatedState;
 use super::proposal::ProposalHeader;
 use super::runtime::Runtime;
 use super::state_machine::StateMachine;
@@ -35,7 +35,7 @@ pub type Peers = BTreeMap<ServerId, Peer>;
 /// The openraft type configuration for the state machine `M`.
 pub struct TypeConfig<M>(PhantomData<fn() -> M>);
 
-impl<M: Machine> RaftTypeConfig for TypeConfig<M> {
+impl<M: ReplicatedState> RaftTypeConfig for TypeConfig<M> {
     type D = Batch<M>;
     /// openraft's response type, which is unused. [`super::pending`] delivers command results to
     /// callers instead.
@@ -91,14 +91,14 @@ pub(super) fn single_voter(id: ServerId, peer: Peer) -> Membership {
 
 /// The commands of one log entry, with their timestamp. Cheap to clone.
 #[derive(Clone)]
-pub struct Batch<M: Machine> {
+pub struct Batch<M: ReplicatedState> {
     stamp: Stamp,
     parts: Arc<[Part<M>]>,
     json: Arc<str>,
 }
 
 /// The commands of one proposal.
-pub struct Part<M: Machine> {
+pub struct Part<M: ReplicatedState> {
     /// The proposal's id and the Raft term to which it is restricted, if any. `None` if the log
     /// entry has no proposal headers.
     pub header: Option<ProposalHeader>,
@@ -106,7 +106,7 @@ pub struct Part<M: Machine> {
     pub commands: Arc<[M::Command]>,
 }
 
-impl<M: Machine> Batch<M> {
+impl<M: ReplicatedState> Batch<M> {
     /// Creates a batch. `json` must be the [`codec::batch`] encoding of `stamp` and `parts`; only
     /// `codec` calls this.
     pub(super) fn from_parts(stamp: Stamp, parts: Arc<[Part<M>]>, json: &str) -> Self {
@@ -177,14 +177,14 @@ impl<M> fmt::Debug for TypeConfig<M> {
 // Hides the commands: openraft logs entries, and a command may contain data that must not be
 // logged.
 
-impl<M: Machine> fmt::Debug for Batch<M> {
+impl<M: ReplicatedState> fmt::Debug for Batch<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let commands: usize = self.parts.iter().map(|part| part.commands.len()).sum();
         write!(f, "Batch({commands} commands)")
     }
 }
 
-impl<M: Machine> fmt::Display for Batch<M> {
+impl<M: ReplicatedState> fmt::Display for Batch<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
@@ -192,13 +192,13 @@ impl<M: Machine> fmt::Display for Batch<M> {
 
 // openraft's `serde` feature requires these impls. They use the encoding of `codec`.
 
-impl<M: Machine> Serialize for Batch<M> {
+impl<M: ReplicatedState> Serialize for Batch<M> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(&self.json)
     }
 }
 
-impl<'de, M: Machine> Deserialize<'de> for Batch<M> {
+impl<'de, M: ReplicatedState> Deserialize<'de> for Batch<M> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let json = String::deserialize(deserializer)?;
         codec::parse_batch(&json).map_err(D::Error::custom)

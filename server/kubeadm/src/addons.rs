@@ -10,7 +10,7 @@ pub mod warnings;
 use std::io::{self, Read as _, Write as _};
 
 use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
-use muster_cluster::{addon::ObjectId, names::check_label};
+use muster_model::{addon::ObjectId, names::check_label};
 use muster_secrets::seal::SECRET_BYTES_MAX;
 use serde_json::Value;
 use zeroize::Zeroizing;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::{
+use muster_model::{
     Certificates, ClusterSpec, KubeadmFields, Pool, Role,
     check::{Fault, Faults},
     names,

@@ -17,7 +17,7 @@ mod values;
 
 use std::{cell::LazyCell, collections::BTreeSet};
 
-use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
+use muster_model::{ClusterSpec, Fault, KubeadmFields};
 
 pub use networks::{address_overlap_warning, unusable_address};
 pub use nodes::check_node_name;

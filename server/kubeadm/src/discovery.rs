@@ -17,7 +17,7 @@ pub const CLUSTER_INFO: &str = "cluster-info";
 pub const CLUSTER_INFO_NAMESPACE: &str = "kube-public";
 /// The name of kubeadm's RoleBinding that makes `cluster-info` publicly readable (kubeadm
 /// cmd/phases/bootstraptoken/clusterinfo).
-pub const CLUSTER_INFO_BINDING: &str = muster_cluster::drift::OPENS_CLUSTER_INFO;
+pub const CLUSTER_INFO_BINDING: &str = muster_model::drift::OPENS_CLUSTER_INFO;
 /// The `cluster-info` data key that holds the signed kubeconfig.
 pub const CLUSTER_INFO_KEY: &str = "kubeconfig";
 

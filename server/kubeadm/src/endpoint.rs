@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
-use muster_cluster::names::check_subdomain;
+use muster_model::names::check_subdomain;
 
 /// kubeadm's default API server port.
 pub const DEFAULT_PORT: u16 = 6443;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use muster_cluster::KubeadmFields;
+use muster_model::KubeadmFields;
 use serde_json::Value;
 
 use crate::config::{Arg, read_args};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-pub use muster_cluster::Role;
+pub use muster_model::Role;
 
 /// The prefix of every bootstrap group name.
 const PREFIX: &str = "system:bootstrappers:";

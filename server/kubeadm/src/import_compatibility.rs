@@ -18,7 +18,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use muster_cluster::{KubeadmFields, Role, claim::word};
+use muster_model::{KubeadmFields, Role, claim::word};
 use rustls_pki_types::{SubjectPublicKeyInfoDer, pem::PemObject as _};
 use serde_json::Value;
 

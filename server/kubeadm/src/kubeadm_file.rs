@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod regression_tests;
 
-use muster_cluster::{Certificates, ClusterSpec, KubeadmFields, NamedNode, NodeName, Pool, Role};
+use muster_model::{Certificates, ClusterSpec, KubeadmFields, NamedNode, NodeName, Pool, Role};
 use serde_json::Value;
 
 use crate::{

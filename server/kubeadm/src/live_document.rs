@@ -1,8 +1,8 @@
 //! Parses the YAML documents in a running cluster's ConfigMaps. Users of that cluster can edit them
 //! without a Muster account, so they are untrusted.
 
-use muster_cluster::Fault;
-use muster_cluster::document::{Document, Limits};
+use muster_model::Fault;
+use muster_model::document::{Document, Limits};
 use serde_json::Value;
 
 const LIMITS: Limits = Limits::FREE_FORM;

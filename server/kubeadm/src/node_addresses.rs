@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use muster_cluster::{ClusterSpec, Pool, check::Faults};
+use muster_model::{ClusterSpec, Pool, check::Faults};
 
 use crate::subnets::{parse, pod_subnets, service_subnets};
 

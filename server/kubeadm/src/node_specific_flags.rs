@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use aho_corasick::AhoCorasick;
-use muster_cluster::KubeadmFields;
+use muster_model::KubeadmFields;
 use serde_json::Value;
 
 use crate::flags::{API_SERVER, CONTROLLER_MANAGER, ETCD, Flags, KUBELETS, SCHEDULER, at};

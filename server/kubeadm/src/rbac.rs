@@ -8,8 +8,8 @@
 //!
 //! The Roles bound here are created by `kubeadm init`.
 
-pub use muster_cluster::CsrApproval;
-use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS};
+pub use muster_model::CsrApproval;
+use muster_model::drift::{APPROVES_RENEWALS, APPROVES_TOKENS};
 use serde_json::{Value, json};
 
 use super::certs_secret;

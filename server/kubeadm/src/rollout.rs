@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use muster_cluster::{
+use muster_model::{
     ClusterSpec, KubeadmFields, Role,
     configuration::{CONTROL_PLANE_FIELDS, DEFERRED_FIELDS, REGISTRATION_FLAGS, Settings},
 };
@@ -81,7 +81,7 @@ fn below<'a>(path: &'a str, parent: &str) -> Option<&'a str> {
 /// tells whether a pool has joined nodes.
 pub fn effect(line: &str, old: &ClusterSpec, new: &ClusterSpec, has_nodes: &dyn Fn(&str) -> bool) -> Effect {
     let (path, values) = line.split_once(": ").unwrap_or((line, ""));
-    if muster_cluster::host::is_host_field(path) {
+    if muster_model::host::is_host_field(path) {
         return Effect::HostUpdate;
     }
     let item = |list: &str| path.strip_prefix(list)?.split_once(']');

@@ -7,7 +7,7 @@
 
 use std::sync::LazyLock;
 
-use muster_cluster::{ClusterSpec, Fault, KubeadmFields};
+use muster_model::{ClusterSpec, Fault, KubeadmFields};
 use regex::{Regex, RegexBuilder};
 use serde_json::Value;
 

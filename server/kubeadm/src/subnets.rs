@@ -5,7 +5,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
-use muster_cluster::{ClusterSpec, KubeadmFields, check::Faults, names::check_subnets};
+use muster_model::{ClusterSpec, KubeadmFields, check::Faults, names::check_subnets};
 
 use crate::flags::{CONTROLLER_MANAGER, Flags};
 

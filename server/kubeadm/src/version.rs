@@ -4,7 +4,7 @@
 use std::cmp::Ordering;
 use std::fmt;
 
-use muster_cluster::release::parse_version;
+use muster_model::release::parse_version;
 use semver::{BuildMetadata, Prerelease};
 
 /// The oldest Kubernetes minor version that Muster supports (kubeadm API `v1beta2`).

@@ -14,7 +14,7 @@ mod sync;
 mod tasks;
 mod view;
 
-use muster_cluster::enums::Reboot;
+use muster_model::enums::Reboot;
 use muster_state::{
     State,
     record::{Cluster, Node},

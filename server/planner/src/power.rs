@@ -6,7 +6,7 @@ use muster_state::{
     Message, NodeName, State,
     command::{AdvancePower, PowerEvent},
     message::msg,
-    power::{Evidence, PowerMove, SILENCE_TIMEOUT_MS, Task, record::Step},
+    power::{Evidence, PowerMove, SILENCE_TIMEOUT_MS, Task, record::PowerStep},
     record::{Cluster, Node, Outcome, Target},
 };
 
@@ -29,7 +29,7 @@ pub fn plan(state: &State, cluster: &Cluster, now_ms: u64) -> Vec<AdvancePower> 
     // The moves of a plan are proposed concurrently, so each queue starts one machine per plan, in order.
     let (mut visited, mut started) = (BTreeSet::new(), BTreeSet::new());
     for task in state.power_tasks(cluster) {
-        let is_queued = matches!(task.step(), Some(Step::AwaitSlot | Step::AwaitTurn));
+        let is_queued = matches!(task.step(), Some(PowerStep::AwaitSlot | PowerStep::AwaitTurn));
         let queue = reinstalled_pool(task);
         if is_queued && (!visited.insert((task.operation.number, queue)) || started.contains(&queue)) {
             continue;
@@ -50,7 +50,7 @@ pub fn status(state: &State, task: Task<'_>, now_ms: u64) -> Option<Message> {
     let doing = match (progress(state, task, now_ms), task.step()?) {
         (Evidence::Allows(_), _) => return None,
         (Evidence::Waiting(why), _) => why,
-        (Evidence::Bmc, Step::Switch(power)) => msg::switching_power(&power),
+        (Evidence::Bmc, PowerStep::Switch(power)) => msg::switching_power(&power),
         (Evidence::Bmc, _) => msg::selecting_network_boot(),
     };
     Some(if task.work.error.is_empty() { doing } else { msg::detail(&doing, &task.work.error) })
@@ -70,8 +70,8 @@ fn progress(state: &State, task: Task<'_>, now_ms: u64) -> Evidence {
     let evidence = state.step_evidence(task, now_ms);
     match (task.step(), &evidence) {
         (_, Evidence::Allows(PowerMove::Fail(_))) => evidence,
-        (Some(Step::AwaitSlot), _) => batch_progress(task),
-        (Some(Step::AwaitTurn), _) => awaited_canary(state, task)
+        (Some(PowerStep::AwaitSlot), _) => batch_progress(task),
+        (Some(PowerStep::AwaitTurn), _) => awaited_canary(state, task)
             .map_or(evidence, |canary| Evidence::Waiting(msg::reinstall_canary_pending(canary))),
         (_, Evidence::Waiting(_)) => timeout(state, task, now_ms).map_or(evidence, fail),
         _ => evidence,
@@ -82,13 +82,13 @@ fn progress(state: &State, task: Task<'_>, now_ms: u64) -> Evidence {
 fn timeout(state: &State, task: Task<'_>, now_ms: u64) -> Option<Message> {
     let Task { cluster, name, work, .. } = task;
     match task.step()? {
-        Step::AwaitSilence if now_ms >= work.since_ms + SILENCE_TIMEOUT_MS => {
+        PowerStep::AwaitSilence if now_ms >= work.since_ms + SILENCE_TIMEOUT_MS => {
             state.sign_of_life(cluster, name).map(|sign| msg::machine_is_not_off(&sign))
         }
-        Step::AwaitMachine if now_ms >= work.provision.as_ref()?.off_ms + BOOT_TIMEOUT_MS => {
+        PowerStep::AwaitMachine if now_ms >= work.provision.as_ref()?.off_ms + BOOT_TIMEOUT_MS => {
             Some(msg::machine_did_not_enrol())
         }
-        Step::AwaitReturn if now_ms >= work.since_ms + BOOT_TIMEOUT_MS && !cluster.place(name)?.has_returned => {
+        PowerStep::AwaitReturn if now_ms >= work.since_ms + BOOT_TIMEOUT_MS && !cluster.place(name)?.has_returned => {
             Some(msg::node_did_not_return(name))
         }
         _ => None,
@@ -101,7 +101,7 @@ fn batch_progress(Task { operation, work, .. }: Task<'_>) -> Evidence {
     let size = work.provision.as_ref().map_or(1, |provision| provision.batch_size as usize);
     let failed = operation.targets.values().filter(|target| matches!(target.outcome, Some(Outcome::Failed(_)))).count();
     let steps = operation.machines.values().filter_map(|other| other.steps.first());
-    let booting = steps.filter(|step| !matches!(step, Step::AwaitSlot | Step::AwaitReady)).count();
+    let booting = steps.filter(|step| !matches!(step, PowerStep::AwaitSlot | PowerStep::AwaitReady)).count();
     if failed >= size {
         fail(msg::batch_has_failed())
     } else if failed + booting < size {

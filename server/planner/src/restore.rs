@@ -1,6 +1,6 @@
 //! Plans the stages of a restore (docs/clusters/restore-etcd.md).
 
-use muster_cluster::condition::{
+use muster_model::condition::{
     ClusterCondition::{ControllerManagerReady, SchedulerReady},
     ConditionStatus,
 };

@@ -5,7 +5,7 @@
 use std::io::{self, BufRead};
 use std::time::Duration;
 
-use muster_primitives::{Bytes, Digest};
+use muster_bytes::{Bytes, Digest};
 use muster_trust::audit_signature::ServerSignature;
 use muster_trust::{Anchor, IdentityCell, IdentityError, Pin, ServerVerifier, VerifyError};
 use rustls_pki_types::UnixTime;

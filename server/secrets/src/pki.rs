@@ -33,5 +33,5 @@ pub use import::{
     import, read_dir,
 };
 pub use issue::{IssuedCertificate, LeafParams, NODE_LIFETIME_MS, NewIdentity, SERVER_LIFETIME_MS, USER_LIFETIME_MS};
-pub use muster_cluster::KeyAlgorithm;
+pub use muster_model::KeyAlgorithm;
 pub use request::{CertificateRequest, RequestError};

@@ -4,8 +4,8 @@ mod images;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{ClusterSpec, addon::ObjectId, enums::AddonMode};
 use muster_kubeadm::addons::{Objects, image::Reference, object::is_deletable_kind, warnings::list};
+use muster_model::{ClusterSpec, addon::ObjectId, enums::AddonMode};
 use muster_state::{
     ClusterId, Request,
     command::SetAddons,

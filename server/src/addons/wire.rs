@@ -3,13 +3,13 @@
 use std::io::Read as _;
 
 use flate2::read::GzDecoder;
-use muster_cluster::{
+use muster_kubeadm::addons::{Parsed, Parser, YAML_BYTES_MAX};
+use muster_model::{
     addon::{self, AddonSpec},
     check::Faults,
     claim,
     enums::AddonMode,
 };
-use muster_kubeadm::addons::{Parsed, Parser, YAML_BYTES_MAX};
 use muster_proto::admin::v1::{AddonFile, AddonSources, AddonStatus, addon_status::Phase};
 use muster_state::{
     State,

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use muster_destination::S3Access;
+use muster_backup_store::S3Access;
 use muster_state::{Change, command::RecordCopy, version::Version};
 use tokio::{sync::mpsc, time::sleep};
 

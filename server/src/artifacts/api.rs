@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_cluster::artifact::FILE_BYTES_MAX;
+use muster_model::artifact::FILE_BYTES_MAX;
 use muster_proto::admin::v1::{
     AddArtifactRequest, Artifact, ArtifactList, DeleteArtifactRequest, ListArtifactsRequest, UploadArtifactFileRequest,
     UploadArtifactFileResponse,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::Context as _;
-use muster_cluster::artifact::ArtifactFile;
+use muster_model::artifact::ArtifactFile;
 use muster_state::{Change, State, command::RecordArtifactCopies, record::ServerStatus};
 
 use super::{owners, reserved_bytes};

@@ -1,6 +1,6 @@
 //! Converts artifacts to and from their protobuf messages.
 
-use muster_cluster::artifact::{Artifact, ArtifactFile, ArtifactKind};
+use muster_model::artifact::{Artifact, ArtifactFile, ArtifactKind};
 use muster_proto::admin::v1::{self, artifact::Kind};
 use muster_state::{
     State,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use axum::extract::{Extension, Path, Request, State};
 use axum::response::Response;
 use http::StatusCode;
-use muster_cluster::artifact::{ArtifactKind, INITRAMFS, KERNEL};
+use muster_model::artifact::{ArtifactKind, INITRAMFS, KERNEL};
 
 use super::{BootPages, error_response, normalize_arch, serve_file};
 use crate::artifacts;

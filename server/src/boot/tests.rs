@@ -249,7 +249,7 @@ mod regression_tests {
 
 #[tokio::test]
 async fn uploaded_os_image_is_booted_by_name_and_by_default_while_it_is_the_only_one() {
-    use muster_cluster::artifact::{Artifact, ArtifactFile, ArtifactKind};
+    use muster_model::artifact::{Artifact, ArtifactFile, ArtifactKind};
 
     let fleet = TestServer::start(mk_url_settings()).await;
     let add = async |name: &str, architecture: &str| {

@@ -4,7 +4,7 @@ mod plan;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{KeyAlgorithm, ca_rotation::SigningKey};
+use muster_model::{KeyAlgorithm, ca_rotation::SigningKey};
 use muster_proto::admin::v1::{CaRotationPlan, OperationList, RotateClusterCaRequest, rotate_cluster_ca_request::Mode};
 use muster_state::{
     NodeName,

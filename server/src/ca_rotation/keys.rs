@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
-use muster_cluster::{KeyAlgorithm, ca_rotation::SigningKey};
 use muster_kubeadm::config::ca_lifetime;
+use muster_model::{KeyAlgorithm, ca_rotation::SigningKey};
 use muster_secrets::pki::{ClusterPki, cross_sign, file};
 use muster_state::{ca_rotation::record::KeyPair, record::Cluster};
 use muster_trust::Pin;

@@ -9,7 +9,7 @@ mod proof;
 use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use kube::Client;
-use muster_cluster::ca_rotation::SigningKey;
+use muster_model::ca_rotation::SigningKey;
 use muster_state::{
     ClusterId, NodeName, State,
     ca_rotation::record::{RotationOptions, RotationPass},

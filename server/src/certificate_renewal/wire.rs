@@ -1,7 +1,7 @@
 //! Renders the certificates of a cluster's control-plane nodes and their renewal status.
 
-use muster_cluster::certificates::{CertificateKind, CertificateValidity};
-use muster_cluster::claim;
+use muster_model::certificates::{CertificateKind, CertificateValidity};
+use muster_model::claim;
 use muster_proto::admin::v1::{
     CertificateExpiry, ControlPlaneCertificates as Wire, control_plane_certificates::Renewal,
 };

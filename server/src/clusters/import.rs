@@ -1,12 +1,12 @@
 //! Imports an existing cluster from its PKI, a kubeconfig, or both. The cluster's own configuration
 //! is authoritative: a spec that contradicts it is rejected.
 
-use muster_cluster::{KubeadmFields, claim::word};
 use muster_kubeadm::{
     import_compatibility::{CompatibilityReport, Survey},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
+use muster_model::{KubeadmFields, claim::word};
 use muster_secrets::pki::{file, kubeconfig::Kubeconfig};
 use muster_state::{
     ClusterId, NodeTokens, Request, State,

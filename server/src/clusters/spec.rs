@@ -1,6 +1,5 @@
 //! Validates a cluster's spec and derives warnings for users.
 
-use muster_cluster::{claim::word, enums::SoftwareSource};
 use muster_kubeadm::{
     cluster_spec::faults,
     config::{certificate_lifetime, external_etcd_files},
@@ -10,6 +9,7 @@ use muster_kubeadm::{
     subnets,
     version::KubernetesVersion,
 };
+use muster_model::{claim::word, enums::SoftwareSource};
 use muster_secrets::pki::file;
 use muster_state::{
     ClusterId, State,

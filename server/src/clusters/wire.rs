@@ -64,7 +64,7 @@ pub fn render(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     with_spec(render_status(state, cluster, now_ms), &cluster.spec)
 }
 
-/// Renders what [`muster_verdict::FleetView`] needs of a cluster.
+/// Renders what [`muster_health::FleetView`] needs of a cluster.
 pub fn for_verdict(state: &State, cluster: &Cluster, now_ms: u64) -> Wire {
     let (version, endpoint) = (cluster.spec.kubernetes.version.clone(), cluster.spec.kubernetes.endpoint.clone());
     let kubernetes = Some(WireKubernetes { version, endpoint, ..WireKubernetes::default() });
@@ -165,7 +165,7 @@ fn nodes(state: &State, cluster: &Cluster, role: Role, counts: fn(&Node) -> bool
 /// of nodes that it lists by name, whichever is larger. Without a `count`, all of its joined nodes
 /// that are not being removed are desired.
 fn desired_count(state: &State, cluster: &Cluster, role: Role) -> u32 {
-    let of_pool = |pool: &muster_cluster::Pool| {
+    let of_pool = |pool: &muster_model::Pool| {
         let stays = |node: &&Node| {
             node.placement().is_some_and(|place| place.pool == pool.name)
                 && node.has_joined()

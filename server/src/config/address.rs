@@ -8,14 +8,14 @@ pub(super) fn check_host(host: &str) -> Result<(), &'static str> {
         let nowhere = "must be an address at which others can reach this host, not a wildcard address";
         return if address.is_unspecified() { Err(nowhere) } else { Ok(()) };
     }
-    muster_cluster::names::check_subdomain(host)
+    muster_model::names::check_subdomain(host)
         .map_err(|_| "must be an IP address or a lower-case DNS name, without scheme and port")
 }
 
 /// Validates `HOST:PORT`, with an IPv6 address in brackets.
 pub(super) fn check_authority(text: &str) -> Result<(), &'static str> {
     const WRONG: &str = "must be HOST:PORT (IPv6 in brackets), without a scheme";
-    if muster_cluster::names::is_host_and_port(text) { Ok(()) } else { Err(WRONG) }
+    if muster_model::names::is_host_and_port(text) { Ok(()) } else { Err(WRONG) }
 }
 
 pub(super) fn loopback(listen: IpAddr) -> IpAddr {

@@ -70,7 +70,7 @@ impl Boot {
         let own = self.profile(None).unwrap_or_default();
         if own.kernel.is_empty() && own.initrd.is_empty() { own.check_args() } else { own.check() }?;
         for (name, profile) in &self.profiles {
-            muster_cluster::names::check_subdomain(name).map_err(|why| ("profiles", why))?;
+            muster_model::names::check_subdomain(name).map_err(|why| ("profiles", why))?;
             profile.check().map_err(|(key, why)| ("profiles", format!("{name}: {key} {why}")))?;
         }
         Ok(())

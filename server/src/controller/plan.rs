@@ -13,7 +13,7 @@ use crate::{
     },
     maintenance,
 };
-use muster_cluster::Cause;
+use muster_model::Cause;
 use muster_planner::backoff;
 use muster_state::{
     ClusterId, Command, NodeId, State,

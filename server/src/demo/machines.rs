@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use muster_agent::{FactSource, Facts, ServerUrl, Settings, Simulator, SimulatorOptions, Token};
-use muster_cluster::install::disk::Disk;
+use muster_model::install::disk::Disk;
 use muster_trust::Pin;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
@@ -52,7 +52,7 @@ pub(super) struct Machines {
     /// A random ID for this demo run. It goes into the hardware facts of each simulated machine, so
     /// that machines from different runs never look identical.
     simulator: u16,
-    all: Vec<Machine>,
+    all: Vec<DemoMachine>,
     running: JoinSet<anyhow::Result<()>>,
     shutdown: CancellationToken,
     /// Minimum and maximum duration of a simulated kubeadm phase. A change applies only to machines
@@ -64,7 +64,7 @@ pub(super) struct Machines {
 }
 
 #[derive(Clone)]
-struct Machine {
+struct DemoMachine {
     settings: Settings,
     simulator: Simulator,
     name: String,
@@ -119,7 +119,7 @@ impl Machines {
             versions: Some(self.base_dir.join(name).join("simulator.versions")),
             ..SimulatorOptions::default()
         });
-        self.all.push(Machine { settings, simulator, name: name.to_owned() });
+        self.all.push(DemoMachine { settings, simulator, name: name.to_owned() });
         Ok(())
     }
 
@@ -180,7 +180,7 @@ impl Machines {
     }
 }
 
-impl Machine {
+impl DemoMachine {
     async fn run(self, shutdown: CancellationToken) -> anyhow::Result<()> {
         muster_agent::run(self.settings, self.simulator.into(), shutdown).await.map(drop).context(self.name)
     }

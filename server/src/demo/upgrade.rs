@@ -8,7 +8,7 @@ use muster_cli::{
     args::Fault,
     client::{RetryPolicy, Session, Update, Watch, request_id},
 };
-use muster_cluster::{ClusterSpec, Role};
+use muster_model::{ClusterSpec, Role};
 use muster_proto::admin::v1::{
     ClusterMaintenance, Kind, ListNodesRequest, Node, NodeRequest, RolloutOptions, UpgradeClusterRequest,
     UpgradeRelease, WatchRequest, node_maintenance::Step, put::Item,

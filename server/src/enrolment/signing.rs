@@ -2,7 +2,7 @@
 //! can read them. Both need the fleet's keys.
 
 use anyhow::Context as _;
-use muster_cluster::Cause;
+use muster_model::Cause;
 use muster_proto::join::v1::{File as WireFile, SealContext, StepPayload};
 use muster_secrets::pki::{CertificateRequest, LeafParams};
 use muster_state::{

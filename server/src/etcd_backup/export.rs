@@ -8,7 +8,7 @@
 //! etcd.db
 //! ```
 
-use muster_cluster::{
+use muster_model::{
     configuration::APPLIED_PATH,
     restore::{DATABASE, FILES, INFO},
 };

@@ -1,6 +1,6 @@
 //! Receives the chunks of an etcd snapshot from a control-plane node.
 
-use muster_cluster::{claim, etcd::DataIdentity};
+use muster_model::{claim, etcd::DataIdentity};
 use muster_state::{Bytes, ClusterId, Digest, NodeId, State, command::RecordSnapshot, record::SnapshotContent};
 
 use super::verify::Verifier;

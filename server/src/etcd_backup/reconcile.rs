@@ -192,7 +192,7 @@ mod tests {
             etcd_version: String::new(),
             simulated: false,
             stale_pki: Vec::new(),
-            identity: muster_cluster::etcd::DataIdentity::default(),
+            identity: muster_model::etcd::DataIdentity::default(),
         };
         let (key, node) = (SnapshotKey { id: rank.to_string(), secret }, NodeName::parse("cp1").unwrap());
         Wanted {

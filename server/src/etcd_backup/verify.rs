@@ -3,8 +3,8 @@
 
 use std::io;
 
-use muster_cluster::{ca_rotation::SigningKey, restore::SnapshotInfo};
 use muster_kubeadm::config::DEFAULT_CERTIFICATES_DIR;
+use muster_model::{ca_rotation::SigningKey, restore::SnapshotInfo};
 use muster_secrets::{
     backup::{BackupKey, Encryptor},
     pki::file::SA_PUB,

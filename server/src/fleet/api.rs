@@ -174,7 +174,7 @@ fn skewed_agents(state: &State, scope: &UserScope) -> BTreeMap<String, u32> {
     let (own, mut counts) = (program::version(), BTreeMap::new());
     let differs = |node: &&Node| !node.agent_version.is_empty() && node.agent_version != own;
     for node in state.nodes.values().filter(differs).filter(|node| scope.includes_node(state, node)) {
-        *counts.entry(muster_cluster::claim::word(&node.agent_version)).or_default() += 1;
+        *counts.entry(muster_model::claim::word(&node.agent_version)).or_default() += 1;
     }
     counts
 }

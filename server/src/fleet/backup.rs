@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
-use muster_destination::Chunks;
+use muster_backup_store::Chunks;
 use muster_secrets::backup::{Archive, ArchiveInput, Head, Recipient, SnapshotInput};
 use muster_secrets::seal::{Sealer, SecretBytes};
 use muster_state::{

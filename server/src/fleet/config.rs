@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use muster_destination::Location;
+use muster_backup_store::Location;
 use muster_secrets::backup::Recipient;
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, ensure};
-use muster_destination::{Author, Destination, Location, S3Access};
+use muster_backup_store::{Author, Destination, Location, S3Access};
 use muster_secrets::backup::{Recipient, SignedReceipt};
 use muster_state::command::{BeginBackup, RecordBackup, RecordBackupSchedule};
 use muster_state::record::{BackupSchedule, Backups, StoredBackup};

@@ -2,7 +2,7 @@
 
 pub mod lock;
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use muster_proto::admin::v1::{Job as Wire, job::State as WireState};
 use muster_state::{
     State,

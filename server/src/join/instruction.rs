@@ -1,9 +1,9 @@
 //! Computes the work that a node's agent must do now (its [`Instruction`]), as a pure function of
 //! the state. The result contains no secrets.
 
-use muster_cluster::certificates::{DEFAULT_LIFETIME_MS, RenewalSettings};
-use muster_cluster::{JobArgument, Requirements};
 use muster_kubeadm::config::certificate_lifetime;
+use muster_model::certificates::{DEFAULT_LIFETIME_MS, RenewalSettings};
+use muster_model::{JobArgument, Requirements};
 use muster_state::{
     JobId, NodeId, Phase, State,
     record::{Cluster, Job, JobKind, JobState, KeyAlgorithm, Origin},
@@ -45,7 +45,7 @@ pub struct Instruction {
     /// Whether the agent must renew its keys now, because they may have been copied.
     pub wants_new_keys: bool,
     /// The virtual IPs for which the node must run keepalived.
-    pub virtual_ips: Vec<muster_cluster::virtual_ip::Instance>,
+    pub virtual_ips: Vec<muster_model::virtual_ip::Instance>,
 }
 
 /// One job of an [`Instruction`].

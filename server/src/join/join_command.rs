@@ -283,7 +283,7 @@ mod tests {
         let params =
             |discovery| JoinCommandParams { role: None, node_name: None, discovery, ttl_ms: 1, caller: "anna".into() };
         check(&cluster, Role::Worker, &params(Discovery::Token)).unwrap();
-        cluster.spec.kubernetes.cluster_info = Some(muster_cluster::ClusterInfo::Closed);
+        cluster.spec.kubernetes.cluster_info = Some(muster_model::ClusterInfo::Closed);
         let refused = check(&cluster, Role::Worker, &params(Discovery::Token)).unwrap_err().to_string();
         assert!(refused.contains("--discovery https"), "{refused}");
         for discovery in [Discovery::Https, Discovery::HttpsEmbedded] {
@@ -295,7 +295,7 @@ mod tests {
     fn join_command_uses_the_role_that_the_cluster_spec_assigns_to_the_node() {
         let mut cluster = mk_state().clusters[&ClusterId::from(CLUSTER)].clone();
         let pool = cluster.spec.pools.iter_mut().find(|pool| pool.role == Role::ControlPlane).unwrap();
-        pool.nodes.push(muster_cluster::NamedNode::new(NodeName::parse("control-2").unwrap()));
+        pool.nodes.push(muster_model::NamedNode::new(NodeName::parse("control-2").unwrap()));
         let role = |name: &str, role| {
             let node_name = Some(NodeName::parse(name).unwrap());
             let params =

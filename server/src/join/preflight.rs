@@ -115,7 +115,7 @@ fn duplicate_address_problem<'a>(
 
 fn skew(spec: &ClusterSpec, report: &Preflight) -> Result<(), String> {
     let parse = |what: &str, text: &str| {
-        let text = muster_cluster::claim::word(text);
+        let text = muster_model::claim::word(text);
         KubernetesVersion::parse(&text).map_err(|err| format!("{what} version {text:?}: {err}"))
     };
     let cluster = parse("cluster", &spec.kubernetes.version)?;

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
-use muster_cluster::configuration::{LocalSettings, Settings};
-use muster_cluster::drift::Addon;
-use muster_cluster::enums::SoftwareSource;
-use muster_cluster::{ClusterSpec, Discovery, KubeadmFields, Pool, Requirements, Role, requirements::Stage};
 use muster_kubeadm::{cluster_spec::kubelet_fields, config::flag, host_files, subnets, version::KubernetesVersion};
+use muster_model::configuration::{LocalSettings, Settings};
+use muster_model::drift::Addon;
+use muster_model::enums::SoftwareSource;
+use muster_model::{ClusterSpec, Discovery, KubeadmFields, Pool, Requirements, Role, requirements::Stage};
 use muster_secrets::pki::file::CA_CRT;
 use muster_state::State;
 use muster_state::record::{Cluster, Node, Origin, Placement};

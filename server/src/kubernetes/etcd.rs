@@ -12,7 +12,7 @@ pub(super) mod tests;
 
 use std::time::Duration;
 
-use muster_cluster::etcd::MemberReport;
+use muster_model::etcd::MemberReport;
 use muster_state::{
     ClusterId, Phase, State,
     command::{EndEtcdRemoval, EtcdObserved, ObserveEtcd},
@@ -43,7 +43,7 @@ pub(super) async fn monitor(shared: &Shared) {
         let mut probe = etcd_data::begin(server, id);
         let observed = Box::pin(watcher.observer.observe()).await;
         if let Observed::Report(report) = &observed {
-            probe.identity.etcd_cluster_id = muster_cluster::claim::word(report.cluster_id().unwrap_or_default());
+            probe.identity.etcd_cluster_id = muster_model::claim::word(report.cluster_id().unwrap_or_default());
             if let Err(err) = etcd_data::record(server, probe).await {
                 tracing::debug!(cluster = %id, %err, "failed to record etcd's cluster ID");
             }

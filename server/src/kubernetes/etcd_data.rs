@@ -5,7 +5,7 @@ use std::convert::Infallible;
 
 use futures_util::future::join_all;
 use kube::{Client, core::PartialObjectMeta};
-use muster_cluster::{claim::word, etcd::DataIdentity};
+use muster_model::{claim::word, etcd::DataIdentity};
 use muster_state::{ClusterId, command::ObserveEtcdData};
 use tokio::time::sleep;
 

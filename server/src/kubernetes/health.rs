@@ -13,11 +13,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_cluster::condition::{
+use muster_model::condition::{
     ClusterCondition,
     ConditionStatus::{False, True, Unknown},
 };
-use muster_cluster::release::VersionNumbers;
+use muster_model::release::VersionNumbers;
 use muster_state::{
     ClusterId, NodeName, State,
     command::RecordHealth,

@@ -10,7 +10,7 @@ use kube::{
     Client,
     core::{ListMeta, ObjectMeta},
 };
-use muster_cluster::claim::{clip_to, word};
+use muster_model::claim::{clip_to, word};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use zeroize::Zeroizing;

@@ -9,7 +9,7 @@ use std::{
 
 use futures_util::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use kube::Client;
-use muster_cluster::Relabel;
+use muster_model::Relabel;
 use muster_state::{
     State,
     command::RecordApiAccess,

@@ -16,7 +16,7 @@ use kube::{
     Api, Client, ResourceExt as _,
     api::{Patch, PatchParams},
 };
-use muster_cluster::labelling::is_set_by_leader;
+use muster_model::labelling::is_set_by_leader;
 use muster_state::{
     ClusterId, NodeId, NodeName,
     command::{ObserveNodes, RecordDriftCheck, RecordLabels},

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use http::Method;
 use kube::Client;
-use muster_cluster::drift::ClusterSettings;
 use muster_kubeadm::{rbac, version::KubernetesVersion};
+use muster_model::drift::ClusterSettings;
 use muster_state::{
     command::{Applied, RecordApplied},
     record::{Cluster, LinkCondition},

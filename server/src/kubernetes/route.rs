@@ -8,9 +8,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{FutureExt as _, StreamExt as _, future::select_ok, stream::FuturesUnordered};
-use muster_cluster::claim;
 use muster_common::errors::causes;
 use muster_kubeadm::endpoint::Endpoint;
+use muster_model::claim;
 use muster_proto::{
     join::v1::TunnelTarget,
     tunnel::{OpenError, Tunnel},

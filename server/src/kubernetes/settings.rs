@@ -9,8 +9,8 @@ use kube::{
     Client,
     core::{ObjectMeta, PartialObjectMeta},
 };
-use muster_cluster::drift::{Addon, ClusterSettings};
 use muster_kubeadm::rbac::{KUBEADM_APPROVAL_BINDINGS, renewals_binding};
+use muster_model::drift::{Addon, ClusterSettings};
 use muster_state::{
     ClusterId,
     command::{RecordDriftCheck, RecordInspection, RecordSettings},

@@ -121,7 +121,7 @@ pub(super) fn too_many_objects(path: &str) -> LinkError {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
+enum WatchStep {
     List,
     Watch,
 }
@@ -132,7 +132,7 @@ struct Guard {
     client: Client,
     is_watching: Arc<AtomicBool>,
     backoff: Backoff,
-    last: Option<Step>,
+    last: Option<WatchStep>,
     pages: usize,
     bytes: usize,
 }
@@ -141,13 +141,13 @@ impl Guard {
     async fn send(&mut self, request: Request<Body>) -> Result<Response<Body>, LinkError> {
         let uri = request.uri().clone();
         let has = |start| uri.query().unwrap_or_default().split('&').any(|pair| pair.starts_with(start));
-        let (step, continues) = (if has("watch=true") { Step::Watch } else { Step::List }, has("continue="));
+        let (step, continues) = (if has("watch=true") { WatchStep::Watch } else { WatchStep::List }, has("continue="));
         match self.last.replace(step) {
-            Some(Step::List) if continues || step == Step::Watch => {}
+            Some(WatchStep::List) if continues || step == WatchStep::Watch => {}
             Some(_) => self.backoff.wait(None).await,
             None => {}
         }
-        if step == Step::Watch {
+        if step == WatchStep::Watch {
             let response = with_timeout("watch", self.client.send(request)).await?;
             self.is_watching.store(response.status().is_success(), Ordering::Relaxed);
             return Ok(response);

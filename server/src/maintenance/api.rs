@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::release::Release;
+use muster_model::release::Release;
 use muster_proto::admin::v1::{
     Cluster, MaintainNodesRequest, MaintenanceRequest, OperationList, RolloutOptions as WireOptions, RolloutPlan,
     UpgradeAgentsRequest, UpgradeClusterRequest, UpgradeRelease, rollout_plan::Step,

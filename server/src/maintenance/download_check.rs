@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use muster_cluster::{
+use muster_kubeadm::cluster_spec::kubelet_fields;
+use muster_model::{
     ClusterSpec, claim,
     release::{
         Release,
         problem::{Problem, ProblemKind},
     },
 };
-use muster_kubeadm::cluster_spec::kubelet_fields;
 use muster_state::{
     ClusterId, JobId, State,
     command::CheckUpdate,

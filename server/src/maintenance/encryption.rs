@@ -5,11 +5,11 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::configuration::{
+use muster_model::configuration::{
     Settings,
     encryption::{Encryption, FLAG, Key, KeyFingerprint},
 };
-use muster_cluster::facts::Preflight;
+use muster_model::facts::Preflight;
 use muster_state::{
     State,
     command::KeyCheck,

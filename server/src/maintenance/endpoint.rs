@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::configuration::endpoint::{extra_sans, host};
+use muster_model::configuration::endpoint::{extra_sans, host};
 use muster_state::{
     State,
     record::{Cluster, ClusterSpec},

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context as _;
 use aws_lc_rs::hmac;
-use muster_cluster::configuration::{Settings, encryption::Key, files::FILES_BYTES_MAX};
+use muster_model::configuration::{Settings, encryption::Key, files::FILES_BYTES_MAX};
 use muster_secrets::seal::Sealer;
 use muster_state::{
     ClusterId, State,

@@ -17,7 +17,7 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
-use muster_cluster::maintenance::drain::{Drained, NAMES_MAX};
+use muster_model::maintenance::drain::{Drained, NAMES_MAX};
 use muster_planner::maintenance::MaintenancePlan;
 use muster_state::{
     ClusterId, State,

@@ -7,7 +7,7 @@ mod configuration;
 mod tests;
 mod warnings;
 
-use muster_cluster::{
+use muster_model::{
     enums::SoftwareSource,
     maintenance::upgrade::Inspection,
     release::{EtcdStep, EtcdVerdict, Release, VersionNumbers},
@@ -208,7 +208,7 @@ impl<'a> Inputs<'a> {
 
     /// Checks whether the Node called `name` has joined through Muster or was adopted.
     fn is_managed_node(&self, name: &str) -> bool {
-        muster_cluster::NodeName::parse(name)
+        muster_model::NodeName::parse(name)
             .is_ok_and(|name| self.state.node_named(&self.cluster.id, &name).is_some_and(Node::has_joined))
     }
 

@@ -1,9 +1,9 @@
 //! Renders the status of upgrades, drains and reboots for the admin API, including the reasons why
 //! they are waiting.
 
-use muster_cluster::configuration::difference::{Difference, keep_lines};
-use muster_cluster::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
-use muster_cluster::release::{EtcdStep, EtcdVerdict, VersionNumbers};
+use muster_model::configuration::difference::{Difference, keep_lines};
+use muster_model::maintenance::{drain::DrainOptions, label_selector::LabelSelector, seconds::Seconds};
+use muster_model::release::{EtcdStep, EtcdVerdict, VersionNumbers};
 use muster_planner::maintenance::{MaintenancePlan, NodeView, RolloutView, UpdateResult, Wait};
 use muster_proto::admin::v1::{
     ClusterConfiguration, ClusterMaintenance, DrainOptions as WireDrainOptions, NodeMaintenance,
@@ -451,7 +451,7 @@ fn current_activity(state: &State, node: &Node) -> String {
             ),
             (None, _) => format!("its agent disconnected during {}, which continues when it reconnects", job.kind),
             (Some(_), "") => format!("{} is running", job.kind),
-            (Some(_), phase) => format!("{} is running ({})", job.kind, muster_cluster::claim::word(phase)),
+            (Some(_), phase) => format!("{} is running ({})", job.kind, muster_model::claim::word(phase)),
         };
     }
     if let Some(why) = muster_planner::removal::wait(state, node) {

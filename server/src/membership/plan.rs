@@ -15,7 +15,7 @@ use crate::{
 
 /// One reconciliation step for the Raft membership or the data keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum MembershipStep {
     /// Complete a change of voters that an earlier leader began.
     FinishJoint,
     /// Transfer leadership to another voter, because this server is being removed.
@@ -68,12 +68,12 @@ pub struct View<'a> {
 }
 
 /// Returns the steps to perform now, in order. Returns no steps if this server is not the leader.
-pub fn plan(view: View<'_>) -> Vec<Step> {
+pub fn plan(view: View<'_>) -> Vec<MembershipStep> {
     if view.status.role != Role::Leader {
         return Vec::new();
     }
-    let keys = view.data_keys().map(Step::DistributeDataKeys);
-    let epoch = view.is_epoch_next().then_some(Step::StartEpoch);
+    let keys = view.data_keys().map(MembershipStep::DistributeDataKeys);
+    let epoch = view.is_epoch_next().then_some(MembershipStep::StartEpoch);
     keys.into_iter().chain(view.change()).chain(epoch.or_else(|| view.rotation())).collect()
 }
 
@@ -89,30 +89,30 @@ pub fn uncertified_learners(view: View<'_>) -> Vec<(u64, String)> {
 impl View<'_> {
     /// Returns the next membership change. Removals come before additions, so that a removed server
     /// stops receiving the log as early as possible.
-    fn change(self) -> Option<Step> {
+    fn change(self) -> Option<MembershipStep> {
         if self.status.joint {
-            return Some(Step::FinishJoint);
+            return Some(MembershipStep::FinishJoint);
         }
         self.removal().or_else(|| self.address_change()).or_else(|| self.addition()).or_else(|| self.promotion())
     }
 
-    fn removal(self) -> Option<Step> {
+    fn removal(self) -> Option<MembershipStep> {
         let leaving: Vec<u64> = self.status.members.keys().copied().filter(|id| self.is_leaving(*id)).collect();
         if leaving.contains(&self.status.id) {
             // A leader cannot remove itself, so it transfers leadership and the next leader removes
             // it.
-            return self.successor().map(|to| Step::TransferLeadership { to });
+            return self.successor().map(|to| MembershipStep::TransferLeadership { to });
         }
         leaving.into_iter().find_map(|id| self.removal_of(id))
     }
 
-    fn removal_of(self, id: u64) -> Option<Step> {
+    fn removal_of(self, id: u64) -> Option<MembershipStep> {
         if !self.votes(id) {
-            return Some(Step::RemoveMember(id));
+            return Some(MembershipStep::RemoveMember(id));
         }
         let remaining: BTreeSet<u64> = self.status.voters().filter(|voter| *voter != id).collect();
         let may_go = self.is_forced(id) || self.status.margin(&remaining, VOTER_UNREACHABLE_AFTER_MS).is_enough();
-        (may_go && !remaining.is_empty()).then_some(Step::ChangeVoters(remaining))
+        (may_go && !remaining.is_empty()).then_some(MembershipStep::ChangeVoters(remaining))
     }
 
     fn successor(self) -> Option<u64> {
@@ -120,27 +120,29 @@ impl View<'_> {
     }
 
     /// Plans an address update for a member that registered a new address at startup.
-    fn address_change(self) -> Option<Step> {
+    fn address_change(self) -> Option<MembershipStep> {
         self.members().find_map(|(record, member)| {
             let member = member.filter(|member| member.peer.address != record.address)?;
             (!member.peer.address.is_empty() && !record.address.is_empty())
-                .then(|| Step::SetAddress { server: record.id, address: record.address.clone() })
+                .then(|| MembershipStep::SetAddress { server: record.id, address: record.address.clone() })
         })
     }
 
-    fn addition(self) -> Option<Step> {
+    fn addition(self) -> Option<MembershipStep> {
         let mut missing = self.members().filter(|(_, member)| member.is_none());
-        missing.next().map(|(record, _)| Step::AddLearner { server: record.id, address: record.address.clone() })
+        missing
+            .next()
+            .map(|(record, _)| MembershipStep::AddLearner { server: record.id, address: record.address.clone() })
     }
 
     /// Plans the promotion of all learners that are ready to become voters. A ready learner is up
     /// to date, has the data keys, and presents a voter certificate. Promoting them together lets a
     /// group grow from one voter directly to three.
-    fn promotion(self) -> Option<Step> {
+    fn promotion(self) -> Option<MembershipStep> {
         let ready: Vec<u64> = self.trusted().filter(|id| self.certified.contains(id)).collect();
         let voters: BTreeSet<u64> = self.status.voters().chain(ready.iter().copied()).collect();
         let may_vote = !ready.is_empty() && self.status.margin(&voters, VOTER_UNREACHABLE_AFTER_MS).is_enough();
-        may_vote.then_some(Step::ChangeVoters(voters))
+        may_vote.then_some(MembershipStep::ChangeVoters(voters))
     }
 
     /// Returns a server that should be a voter and is up to date, but lacks a data key.
@@ -164,14 +166,14 @@ impl View<'_> {
 
     /// Returns the next step in retiring the oldest data key: first re-encrypt the secrets that use
     /// an old key, then delete the key.
-    fn rotation(self) -> Option<Step> {
+    fn rotation(self) -> Option<MembershipStep> {
         let fleet = self.state.fleet.as_ref().filter(|_| self.has_keys)?;
         let oldest = fleet.epochs.keys().next().copied().filter(|oldest| *oldest < fleet.epoch)?;
         let is_old = |epoch: u32| epoch < fleet.epoch;
         if self.state.secrets().any(|(_, secret)| is_old(secret.sealed.epoch)) {
-            return Some(Step::ResealSecrets);
+            return Some(MembershipStep::ResealSecrets);
         }
-        Some(Step::EndEpoch(oldest))
+        Some(MembershipStep::EndEpoch(oldest))
     }
 
     /// Returns each server that should be in the Raft group, ordered by id. Each is paired with its

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::{
     catch_up::CatchUpTracker,
-    plan::{Step, View, plan, uncertified_learners},
+    plan::{MembershipStep, View, plan, uncertified_learners},
 };
 use crate::fleet::data_keys::{self, distribute, reseal};
 use crate::{
@@ -56,7 +56,7 @@ async fn reconcile(server: Server, promote_after: Duration) {
 
 /// Runs the steps and returns whether all succeeded. An error is logged only if it differs from
 /// `last_error`, the last one logged: it may repeat every few seconds for days.
-async fn execute_steps(server: &Server, steps: Vec<Step>, last_error: &mut String) -> bool {
+async fn execute_steps(server: &Server, steps: Vec<MembershipStep>, last_error: &mut String) -> bool {
     for step in steps {
         if let Err(error) = execute_step(server, &step).await {
             let why = format!("{step:?}: {error:#}");
@@ -72,20 +72,20 @@ async fn execute_steps(server: &Server, steps: Vec<Step>, last_error: &mut Strin
     true
 }
 
-async fn execute_step(server: &Server, step: &Step) -> Result<(), OperationError> {
+async fn execute_step(server: &Server, step: &MembershipStep) -> Result<(), OperationError> {
     let store = &server.store;
     let peer = |address: &String| Peer { address: address.clone() };
     match step {
-        Step::FinishJoint => store.finish_joint().await?,
-        Step::TransferLeadership { to } => store.transfer_leadership(*to).await?,
-        Step::AddLearner { server, address } => store.add_learner(*server, peer(address)).await?,
-        Step::SetAddress { server, address } => store.set_peer(*server, peer(address)).await?,
-        Step::ChangeVoters(voters) => store.change_voters(voters.clone()).await?,
-        Step::RemoveMember(server) => store.remove(*server).await?,
-        Step::DistributeDataKeys(to) => distribute::run(server, *to).await?,
-        Step::StartEpoch => drop(data_keys::run(server, None).await?),
-        Step::ResealSecrets => reseal::run(server).await?,
-        Step::EndEpoch(epoch) => store.propose(EndEpoch { epoch: *epoch }).await?,
+        MembershipStep::FinishJoint => store.finish_joint().await?,
+        MembershipStep::TransferLeadership { to } => store.transfer_leadership(*to).await?,
+        MembershipStep::AddLearner { server, address } => store.add_learner(*server, peer(address)).await?,
+        MembershipStep::SetAddress { server, address } => store.set_peer(*server, peer(address)).await?,
+        MembershipStep::ChangeVoters(voters) => store.change_voters(voters.clone()).await?,
+        MembershipStep::RemoveMember(server) => store.remove(*server).await?,
+        MembershipStep::DistributeDataKeys(to) => distribute::run(server, *to).await?,
+        MembershipStep::StartEpoch => drop(data_keys::run(server, None).await?),
+        MembershipStep::ResealSecrets => reseal::run(server).await?,
+        MembershipStep::EndEpoch(epoch) => store.propose(EndEpoch { epoch: *epoch }).await?,
     }
     Ok(())
 }

@@ -4,7 +4,7 @@
 mod network;
 mod waiting;
 
-use muster_cluster::facts::CLUSTER_MEMBER;
+use muster_model::facts::CLUSTER_MEMBER;
 use muster_proto::Json;
 use muster_proto::admin::v1::{
     CsrRecord, Disconnection as WireDisconnected, LastFailure as WireFailure, Node as Wire, PhaseTime, StepStatus,
@@ -52,7 +52,7 @@ pub fn render_with(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     rendered
 }
 
-/// Renders what [`muster_verdict::FleetView`] needs of a node. Never send the result, because its
+/// Renders what [`muster_health::FleetView`] needs of a node. Never send the result, because its
 /// reports are not checked.
 pub fn for_verdict(state: &State, node: &Node, digests: &mut Digests) -> Wire {
     let mut rendered = render_record(state, node, digests);

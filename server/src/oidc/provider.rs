@@ -9,7 +9,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{Method, Request, StatusCode, header};
 use http_body_util::{BodyExt as _, Limited};
-use muster_destination::Transport;
+use muster_dial::http::Transport;
 use muster_state::{
     limits::{ISSUERS_MAX, clip},
     record::{Issuer, IssuerSpec},

@@ -124,7 +124,7 @@ fn pipeline_needs_an_immutable_repository_id_a_protected_ref_and_on_github_an_ev
 fn user_name_is_valid_for_any_claims_and_differs_by_subject() {
     for label in ["Ann.Miller@example.org", "--", "", "安", &"x-".repeat(200)] {
         let [one, other] = ["#", "$"].map(|sub| user_name(&json!({ "email": label, "sub": sub }), &Digest([0; 32])));
-        assert_eq!(muster_cluster::names::check_user_name(&one), Ok(()));
+        assert_eq!(muster_model::names::check_user_name(&one), Ok(()));
         assert_ne!(one, other);
     }
 }

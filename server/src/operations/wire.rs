@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::ca_rotation::AWAITING_CONFIRMATION;
+use muster_model::ca_rotation::AWAITING_CONFIRMATION;
 use muster_planner::maintenance::steps::Steps;
 use muster_proto::admin::v1::{
     ClusterMaintenance, Operation as Wire,
@@ -13,7 +13,7 @@ use muster_proto::admin::v1::{
 use muster_state::{
     ClusterId, State,
     operation::Kind,
-    power::{Task, record::Step as PowerStep},
+    power::{Task, record::PowerStep},
     record::{Cluster, Node, Operation, OperationStep, Outcome, StepProgress},
 };
 

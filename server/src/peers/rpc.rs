@@ -3,7 +3,7 @@
 
 use muster_consensus::transport::{AppendRequest, SnapshotChunk, TransferLeaderRequest, VoteRequest};
 use muster_consensus::types::{Entry, LogId, SnapshotMeta, Vote};
-use muster_consensus::{Machine, Peer, Proposal, ServerId, codec};
+use muster_consensus::{Peer, Proposal, ReplicatedState, ServerId, codec};
 use muster_proto::internal::raft::v1::{Envelope, InvokeRequest, Start as WireStart};
 use muster_state::Digest;
 use serde::{Deserialize, Serialize};
@@ -142,7 +142,7 @@ pub fn render_start(start: StartId) -> WireStart {
 }
 
 /// Encodes an `AppendEntries` request, with the entries as attachments.
-pub fn render_append<M: Machine>(rpc: &AppendRequest<M>) -> (PeerRequest, Vec<Vec<u8>>) {
+pub fn render_append<M: ReplicatedState>(rpc: &AppendRequest<M>) -> (PeerRequest, Vec<Vec<u8>>) {
     let (vote, previous, committed) = (rpc.vote, rpc.prev_log_id, rpc.leader_commit);
     (
         PeerRequest::Raft(RaftRequest::Append { vote, previous, committed }),
@@ -154,7 +154,10 @@ pub fn render_append<M: Machine>(rpc: &AppendRequest<M>) -> (PeerRequest, Vec<Ve
 ///
 /// # Errors
 /// Fails if an entry cannot be decoded, or if a term decreases, which openraft does not check.
-pub fn parse_entries<M: Machine>(previous: Option<LogId>, stored: &[Vec<u8>]) -> Result<Vec<Entry<M>>, Malformed> {
+pub fn parse_entries<M: ReplicatedState>(
+    previous: Option<LogId>,
+    stored: &[Vec<u8>],
+) -> Result<Vec<Entry<M>>, Malformed> {
     let (mut before, mut entries) = (previous, Vec::with_capacity(stored.len()));
     for bytes in stored {
         let index = before.map_or(0, |before| before.index.saturating_add(1));
@@ -207,7 +210,7 @@ fn checksum(offset: u64, done: bool, meta: &[u8], data: &[u8]) -> Digest {
 ///
 /// # Errors
 /// Fails if the proposal is missing or malformed, or contains an unknown command.
-pub fn parse_proposal<M: Machine>(attachments: &[Vec<u8>]) -> Result<Proposal<M>, Malformed> {
+pub fn parse_proposal<M: ReplicatedState>(attachments: &[Vec<u8>]) -> Result<Proposal<M>, Malformed> {
     let [proposal] = attachments else { return Err(Malformed::wrong("the proposal", "is missing")) };
     codec::parse_proposal(proposal).map_err(|error| Malformed::wrong("the proposal", error))
 }

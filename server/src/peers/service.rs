@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use muster_consensus::transport::{AppendRequest, SnapshotChunk};
-use muster_consensus::{ForwardError, Forwarded, Machine, Peer, PeerError, PeerHandle, Sender, ServerId, codec};
+use muster_consensus::{
+    ForwardError, Forwarded, Peer, PeerError, PeerHandle, ReplicatedState, Sender, ServerId, codec,
+};
 use muster_proto::internal::raft::v1::{
     Envelope, InvokeRequest, InvokeResponse, TunnelRequest,
     peer_service_server::{PeerService, PeerServiceServer},
@@ -40,7 +42,7 @@ pub struct Caller(pub Arc<muster_trust::Peer>);
 
 /// The gRPC service that handles requests from other servers.
 #[derive(Clone)]
-pub struct PeerServer<M: Machine> {
+pub struct PeerServer<M: ReplicatedState> {
     /// The fleet's id.
     pub fleet: String,
     /// This server's id.
@@ -71,7 +73,7 @@ pub struct PeerServer<M: Machine> {
 }
 
 /// Builds the gRPC service for the peer listener, with its message size limits.
-pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl PeerService> {
+pub fn service<M: ReplicatedState>(server: PeerServer<M>) -> PeerServiceServer<impl PeerService> {
     PeerServiceServer::new(server)
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX)
@@ -79,7 +81,7 @@ pub fn service<M: Machine>(server: PeerServer<M>) -> PeerServiceServer<impl Peer
 
 muster_proto::impl_service!(
     /// Calls from other servers.
-    impl<M: Machine> PeerService for PeerServer<M> {
+    impl<M: ReplicatedState> PeerService for PeerServer<M> {
         type InvokeStreamStream = ResponseStream<InvokeResponse>;
         type TunnelStream = ResponseStream<TunnelFrame>;
 
@@ -122,7 +124,7 @@ muster_proto::impl_service!(
     }
 );
 
-impl<M: Machine> PeerServer<M> {
+impl<M: ReplicatedState> PeerServer<M> {
     async fn answer(&self, caller: Option<Caller>, question: InvokeRequest) -> Result<InvokeResponse, Status> {
         let InvokeRequest { envelope, json, attachments } = question;
         let (caller, envelope) = (caller.as_ref(), envelope.as_ref());

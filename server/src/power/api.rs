@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use muster_cluster::{
+use muster_model::{
     claim,
     host::{is_host, split_url},
 };

@@ -5,11 +5,11 @@ use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use http::Method;
 use kube::Client;
-use muster_cluster::{Labelling, Relabel};
+use muster_model::{Labelling, Relabel};
 use muster_state::{
     ClusterId, NodeName, State,
     command::{AdvancePower, PowerEvent},
-    power::{Position, record::Step},
+    power::{Position, record::PowerStep},
 };
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -34,7 +34,7 @@ fn fenced(state: &State, id: &ClusterId) -> Option<BTreeSet<NodeName>> {
 }
 
 /// Returns the steps that wait for the cluster's API.
-fn steps(state: &State, id: &ClusterId) -> Vec<(NodeName, Position, Step)> {
+fn steps(state: &State, id: &ClusterId) -> Vec<(NodeName, Position, PowerStep)> {
     let tasks = state.clusters.get(id).into_iter().flat_map(|cluster| state.power_tasks(cluster));
     let all = tasks.filter_map(|task| Some((task, task.step().filter(|step| step.uses_api())?)));
     all.map(|(task, step)| (task.name.clone(), task.position(), step)).collect()
@@ -57,8 +57,8 @@ pub(crate) async fn reconcile(
         for (name, position, step) in steps {
             let node = find(client, &format!("/api/v1/nodes/{name}")).await?;
             let is_done = node.is_none_or(|node| match step {
-                Step::AwaitDetach => items(&node["status"]["volumesAttached"]).is_empty(),
-                _ => has_taint(&node) == (step == Step::Taint),
+                PowerStep::AwaitDetach => items(&node["status"]["volumesAttached"]).is_empty(),
+                _ => has_taint(&node) == (step == PowerStep::Taint),
             });
             let done = AdvancePower { cluster: id.clone(), name, position: Some(position), event: PowerEvent::Done };
             // A refusal means that the work has changed, and any other error that the next round repeats this.

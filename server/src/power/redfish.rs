@@ -3,7 +3,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::{HeaderValue, Method, Request, StatusCode, header};
 use ipnet::IpNet;
-use muster_cluster::{claim, facts::is_placeholder};
+use muster_model::{claim, facts::is_placeholder};
 use muster_state::{
     ClusterId, Digest, NodeName,
     power::record::{Bmc, PowerState, SystemIdentity},

@@ -15,7 +15,7 @@ use muster_state::{
     command::{AdvancePower, PowerEvent},
     power::{
         Position,
-        record::{Bmc, PowerState, Step},
+        record::{Bmc, PowerState, PowerStep},
     },
     record::Cluster,
 };
@@ -59,7 +59,7 @@ struct Assignment {
     name: NodeName,
     bmc: Bmc,
     /// The step of an operation, or `None` to watch the fence.
-    step: Option<(Position, Step)>,
+    step: Option<(Position, PowerStep)>,
 }
 
 /// Runs the work on BMCs whenever this server is the Raft leader.
@@ -172,7 +172,7 @@ impl Worker<'_> {
         }
     }
 
-    async fn run_step(&self, step: Step) {
+    async fn run_step(&self, step: PowerStep) {
         let (started, mut is_accepted, mut reported) = (Instant::now(), false, String::new());
         let event = loop {
             let why = match Box::pin(self.attempt(step, &mut is_accepted)).await {
@@ -201,21 +201,21 @@ impl Worker<'_> {
     }
 
     /// Returns whether the BMC shows the step's result. Otherwise sends the request, until one `is_accepted`.
-    async fn attempt(&self, step: Step, is_accepted: &mut bool) -> Result<bool, BmcError> {
+    async fn attempt(&self, step: PowerStep, is_accepted: &mut bool) -> Result<bool, BmcError> {
         let (client, system) = self.read().await?;
         let requests = match (step, system.power_state()) {
-            (Step::Switch(wanted), Some(state)) if wanted == state => return Ok(true),
-            (Step::NetworkBoot, Some(PowerState::On)) => {
+            (PowerStep::Switch(wanted), Some(state)) if wanted == state => return Ok(true),
+            (PowerStep::NetworkBoot, Some(PowerState::On)) => {
                 let why = "it is powered on, so it would not boot: run `muster node power off` first";
                 return Err(BmcError::Permanent(why.to_owned()));
             }
-            (Step::NetworkBoot, _) if *is_accepted => return client.boots_from_network(&system).await,
-            (Step::Switch(PowerState::Off), _) if !*is_accepted => {
+            (PowerStep::NetworkBoot, _) if *is_accepted => return client.boots_from_network(&system).await,
+            (PowerStep::Switch(PowerState::Off), _) if !*is_accepted => {
                 vec![client.reset_request(&system, PowerState::Off).await?]
             }
             (_, None) => return Ok(false),
             _ if *is_accepted => return Ok(false),
-            (Step::Switch(wanted), _) => vec![client.reset_request(&system, wanted).await?],
+            (PowerStep::Switch(wanted), _) => vec![client.reset_request(&system, wanted).await?],
             _ => client.network_boot_requests(&system).await?,
         };
         let mut refusal = None;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use metrics::{Label, gauge};
-use muster_cluster::enums::OsUpdates;
+use muster_model::enums::OsUpdates;
 use muster_state::record::Node;
 
 use super::metrics::{NODE_GPUS, NODE_LINKS, NODE_PENDING_UPDATES, NODE_VERSIONS, gauge_value};

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use metrics::{counter, gauge, histogram};
-use muster_cluster::certificates::CertificateKind;
+use muster_model::certificates::CertificateKind;
 use muster_proto::admin::v1::{Condition, condition::Status};
 use muster_state::record::{BootstrapTokenState, LockKind, Node, Role, TokenStatus};
 use muster_state::{NodeId, NodeProblem, Phase, State};

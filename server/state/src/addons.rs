@@ -5,7 +5,7 @@ pub(crate) mod commands;
 pub(crate) mod messages;
 pub(crate) mod record;
 
-use muster_cluster::{
+use muster_model::{
     addon::ObjectId,
     condition::{
         ClusterCondition,

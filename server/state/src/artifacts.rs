@@ -6,7 +6,7 @@ pub(crate) mod messages;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::artifact::{Artifact, ArtifactKind};
+use muster_model::artifact::{Artifact, ArtifactKind};
 use serde::{Deserialize, Serialize};
 
 use crate::State;

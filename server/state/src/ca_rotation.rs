@@ -10,7 +10,7 @@ pub mod record;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{JobArgument, JobKinds, ca_rotation::SigningKey};
+use muster_model::{JobArgument, JobKinds, ca_rotation::SigningKey};
 
 use crate::{
     ClusterId, NodeId, Reason, Refusal, State, TokenId,

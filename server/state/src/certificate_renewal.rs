@@ -7,7 +7,7 @@ mod kubelet;
 pub(crate) mod messages;
 pub(crate) mod operation;
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     certificates::{BACKDATED_MS, CertificateKind, CertificateValidity},
 };

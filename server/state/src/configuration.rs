@@ -9,7 +9,7 @@ pub mod record;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use muster_cluster::{
+use muster_model::{
     condition::ConditionStatus::{False, True, Unknown},
     configuration::{
         NodeConfiguration, Settings,

@@ -4,7 +4,7 @@
 pub(crate) mod commands;
 pub mod record;
 
-use muster_cluster::drift::{CA_LOST, ClusterSettings};
+use muster_model::drift::{CA_LOST, ClusterSettings};
 
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, State,

@@ -8,7 +8,7 @@ pub mod record;
 
 use std::net::IpAddr;
 
-use muster_cluster::condition::ClusterCondition;
+use muster_model::condition::ClusterCondition;
 
 use crate::{
     ClusterId, NodeId, Phase, Reason, State,

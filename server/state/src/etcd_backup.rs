@@ -9,7 +9,7 @@ pub(crate) mod record;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{JobArgument, restore::SnapshotJob};
+use muster_model::{JobArgument, restore::SnapshotJob};
 
 use crate::{
     Change, ClusterId, NodeId, Refusal, State,

@@ -127,7 +127,7 @@ impl HardwareId {
     pub(crate) fn of(facts: &Facts) -> impl Iterator<Item = Self> {
         let lower = str::to_ascii_lowercase;
         let has_serial = !facts.serial.is_empty() && !facts.product.is_empty();
-        let uuid = (!facts.uuid.is_empty()).then(|| Self::Uuid(muster_cluster::facts::uuid_key(&facts.uuid)));
+        let uuid = (!facts.uuid.is_empty()).then(|| Self::Uuid(muster_model::facts::uuid_key(&facts.uuid)));
         let serial = has_serial.then(|| Self::Serial(lower(&facts.serial), lower(&facts.product)));
         let macs = facts.macs.iter().filter(|mac| !mac.is_empty());
         uuid.into_iter().chain(serial).chain(macs.map(move |mac| Self::Mac(lower(mac))))
@@ -149,7 +149,7 @@ impl HardwareId {
 
 impl ToMessage for HardwareId {
     fn to_message(&self) -> Message {
-        msg::hardware_id(&self.kind(), &muster_cluster::claim::word(self.value()))
+        msg::hardware_id(&self.kind(), &muster_model::claim::word(self.value()))
     }
 }
 
@@ -290,7 +290,7 @@ impl Index {
             let later = self.marks.range(HardwareId::Serial(serial.clone(), String::new())..);
             later.take_while(move |(mark, _)| mark.value() == serial).flat_map(|(_, nodes)| nodes)
         });
-        self.approved_with(&HardwareId::Uuid(muster_cluster::facts::uuid_key(&system.uuid))).chain(of_any_product)
+        self.approved_with(&HardwareId::Uuid(muster_model::facts::uuid_key(&system.uuid))).chain(of_any_product)
     }
 
     /// Returns the approved nodes that have this machine-id.

@@ -15,7 +15,7 @@ mod software;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     artifact::{ArtifactKind, DISK_IMAGE},
     claim,

@@ -4,7 +4,7 @@ pub(crate) mod commands;
 pub(crate) mod messages;
 pub mod record;
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 
 use crate::{
     Change, ClusterId, JobId, NodeName, State,

@@ -3,8 +3,8 @@
 use std::net::{IpAddr, Ipv6Addr};
 
 // The limits on what machines report are defined next to the report types.
-pub use muster_cluster::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
-pub use muster_cluster::facts::FACTS_MAX;
+pub use muster_model::claim::{CLAIM_MAX, TEXT_MAX, clip_to};
+pub use muster_model::facts::FACTS_MAX;
 
 /// The maximum size of the state in a snapshot, in bytes. Above a quarter of this size, unknown
 /// machines cannot enrol. Above half, all commands that add records are rejected.
@@ -71,7 +71,7 @@ pub const PAST_NAMES_MAX: usize = 20_000;
 pub const CLUSTERS_MAX: usize = 1_000;
 /// The maximum number of pools in a cluster.
 pub const POOLS_MAX: usize = 64;
-pub use muster_cluster::NAMED_NODES_MAX;
+pub use muster_model::NAMED_NODES_MAX;
 /// The maximum number of enrolment tokens, including spent and revoked ones that have not been
 /// garbage-collected yet.
 pub const ENROLMENT_TOKENS_MAX: usize = 50_000;

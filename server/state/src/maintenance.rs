@@ -22,7 +22,7 @@ pub mod recovery;
 mod reports;
 pub mod tasks;
 
-use muster_cluster::{
+use muster_model::{
     maintenance::upgrade::Inspection,
     release::{EtcdVerdict, VersionNumbers},
 };

@@ -258,8 +258,8 @@ macro_rules! data {
 }
 
 data!("{}": str, String, u32, u64, usize, Digest, Version, ClusterId, FleetId, JobId, NodeId, NodeName, TokenId);
-data!("{}": muster_cluster::ca_rotation::SigningKey, crate::ca_rotation::record::RotationPass);
+data!("{}": muster_model::ca_rotation::SigningKey, crate::ca_rotation::record::RotationPass);
 data!("{}": JobKind, NodeAction, Origin, PauseReason, LockKind, Phase, Purpose, Role);
-data!("{}": muster_cluster::condition::ClusterCondition, muster_cluster::condition::ConditionStatus);
+data!("{}": muster_model::condition::ClusterCondition, muster_model::condition::ConditionStatus);
 data!("{}": crate::operation::Kind, crate::power::record::PowerState);
 data!("{:?}": LinkCondition, UserRole);

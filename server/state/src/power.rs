@@ -1,6 +1,6 @@
 //! Power control, fencing and provisioning through BMCs (docs/provisioning/power.md).
 //!
-//! An operation gives each machine a list of [`Step`]s. The leader's planner completes the steps that only
+//! An operation gives each machine a list of [`PowerStep`]s. The leader's planner completes the steps that only
 //! wait for the records, once [`State::step_evidence`] allows it. Its BMC and Kubernetes controllers do the others, and report them. Machines are
 //! identified by their node name, because an inventory row has no node record before it boots.
 
@@ -26,7 +26,7 @@ use crate::{
     record::{Cluster, Node, Operation},
 };
 pub use cut::POWER_CUT_TTL_MS;
-use record::{Bmc, MachineWork, PowerState, Step, SystemIdentity};
+use record::{Bmc, MachineWork, PowerState, PowerStep, SystemIdentity};
 
 /// How long a BMC may still receive a request after the leader has committed it, in milliseconds. The
 /// leader sends it within seconds, and the rest allows for the network and the BMC's own queue.
@@ -99,7 +99,7 @@ pub struct Task<'a> {
 
 impl Task<'_> {
     /// Returns the current step.
-    pub fn step(&self) -> Option<Step> {
+    pub fn step(&self) -> Option<PowerStep> {
         self.work.steps.first().copied()
     }
 
@@ -163,7 +163,7 @@ impl State {
 
     /// Checks whether the task's current step needs the machine's BMC now.
     pub fn needs_bmc(&self, task: Task<'_>, now_ms: u64) -> bool {
-        task.step().is_some_and(Step::uses_bmc) && matches!(self.step_evidence(task, now_ms), Evidence::Bmc)
+        task.step().is_some_and(PowerStep::uses_bmc) && matches!(self.step_evidence(task, now_ms), Evidence::Bmc)
     }
 
     /// Returns what the records show about the task's current step.
@@ -176,7 +176,7 @@ impl State {
         }
         let obsolete = if task.is_pending_cut() && !work.is_sent {
             self.why_cut_is_obsolete(task, now_ms)
-        } else if step == Step::AwaitSilence && !work.was_read_off {
+        } else if step == PowerStep::AwaitSilence && !work.was_read_off {
             self.recovery_since_request(task)
         } else {
             None
@@ -186,30 +186,32 @@ impl State {
         }
         match step {
             // A request that was sent is read back, whatever the policy says by then.
-            Step::Switch(_) if work.is_sent => Evidence::Bmc,
-            Step::Switch(_) | Step::NetworkBoot => {
+            PowerStep::Switch(_) if work.is_sent => Evidence::Bmc,
+            PowerStep::Switch(_) | PowerStep::NetworkBoot => {
                 self.bmc_blocker(task, now_ms).map_or(Evidence::Bmc, Evidence::Waiting)
             }
             // A restore has dropped the fenced node's record, and may have given its name to another machine.
-            Step::AwaitSilence if cluster.fence(name).is_some_and(|it| !self.nodes.contains_key(&it.node)) => complete,
-            Step::AwaitSilence => match self.sign_of_life(cluster, name) {
+            PowerStep::AwaitSilence if cluster.fence(name).is_some_and(|it| !self.nodes.contains_key(&it.node)) => {
+                complete
+            }
+            PowerStep::AwaitSilence => match self.sign_of_life(cluster, name) {
                 Some(sign) => Evidence::Waiting(msg::machine_is_not_off(&sign)),
                 None if work.was_read_off => complete,
                 None => self.policy_blocker(task, now_ms).map_or(complete, Evidence::Waiting),
             },
-            Step::Taint if cluster.fence(name).is_none_or(|it| it.ended.is_some()) => {
+            PowerStep::Taint if cluster.fence(name).is_none_or(|it| it.ended.is_some()) => {
                 Evidence::Allows(PowerMove::Fail(msg::fence_has_ended()))
             }
             // A restore may be needed to bring the API back, and it needs the fence first.
-            Step::Taint if !cluster.is_connected() || !self.is_fenced(cluster, name) => complete,
-            Step::Taint | Step::Untaint => Evidence::Waiting(msg::changing_taint()),
-            Step::AwaitDetach => Evidence::Waiting(msg::detaching_volumes()),
-            Step::AwaitSlot => complete,
-            Step::AwaitTurn => self.turn_evidence(task),
-            Step::AwaitRemoval => self.removal_evidence(task),
-            Step::AwaitMachine => self.enrolment_evidence(task, now_ms),
-            Step::AwaitReady => self.join_evidence(task),
-            Step::AwaitReturn => self.return_evidence(task),
+            PowerStep::Taint if !cluster.is_connected() || !self.is_fenced(cluster, name) => complete,
+            PowerStep::Taint | PowerStep::Untaint => Evidence::Waiting(msg::changing_taint()),
+            PowerStep::AwaitDetach => Evidence::Waiting(msg::detaching_volumes()),
+            PowerStep::AwaitSlot => complete,
+            PowerStep::AwaitTurn => self.turn_evidence(task),
+            PowerStep::AwaitRemoval => self.removal_evidence(task),
+            PowerStep::AwaitMachine => self.enrolment_evidence(task, now_ms),
+            PowerStep::AwaitReady => self.join_evidence(task),
+            PowerStep::AwaitReturn => self.return_evidence(task),
         }
     }
 
@@ -232,7 +234,7 @@ impl State {
     fn bmc_blocker(&self, task: Task<'_>, now_ms: u64) -> Option<Message> {
         if let Some(why) = task.cluster.opposing_request(task.name, task.step()?.leaves_machine(), now_ms) {
             Some(why)
-        } else if task.step() == Some(Step::Switch(PowerState::Off)) {
+        } else if task.step() == Some(PowerStep::Switch(PowerState::Off)) {
             // A repeated request must have its reason too.
             self.why_cut_is_obsolete(task, now_ms).or_else(|| self.cut_blocker(task, now_ms))
         } else {

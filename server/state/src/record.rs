@@ -42,7 +42,7 @@ pub use crate::servers::record::Comparison;
 pub use crate::servers::record::{ServerRecord, ServerStatus, ServerToken, ServerUrls};
 pub use crate::users::record::{HOST_USER_PREFIX, IssuedCredentials, User, UserRole, UserScope, host_user};
 pub use event::Event;
-pub use muster_cluster::{
+pub use muster_model::{
     Admission, Certificates, ClusterInfo, ClusterSpec, CsrApproval, Discovery, JobKind, JobKinds, KeyAlgorithm,
     Kubernetes, Labelling, LockKind, NamedNode, Pool, Relabel, Role,
 };

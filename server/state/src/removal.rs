@@ -11,7 +11,7 @@ pub(crate) mod messages;
 pub(crate) mod operation;
 pub mod record;
 
-use muster_cluster::job::{JobArgument, RemovalMode};
+use muster_model::job::{JobArgument, RemovalMode};
 use serde::{Deserialize, Serialize};
 
 use crate::{

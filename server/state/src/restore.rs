@@ -13,7 +13,7 @@ pub(crate) mod operation;
 pub mod record;
 mod stages;
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{

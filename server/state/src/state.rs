@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::nodes::{derive_phase, table::NodeTable};
 use crate::{
-    ClusterId, Command, CommandEnvelope, NodeId, NodeName, Phase, Reason, Refusal, Reply, TokenId, TypedCommand,
+    ClusterId, Command, CommandEnvelope, Digest, NodeId, NodeName, Phase, Reason, Refusal, Reply, TokenId,
+    TypedCommand,
     audit::Action,
-    bytes::Digest,
     command::Request,
     enrolment::queue::QueueEvents,
     index::Index,

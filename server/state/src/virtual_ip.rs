@@ -9,7 +9,7 @@ pub(crate) mod messages;
 
 use std::{collections::BTreeSet, net::IpAddr};
 
-use muster_cluster::{
+use muster_model::{
     claim,
     condition::ConditionStatus::{False, True, Unknown},
     virtual_ip::{FIELD, Instance, PRIORITY_MAX, Requirement, Status},

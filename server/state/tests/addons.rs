@@ -1,6 +1,6 @@
 //! Tests of the records of add-ons.
 
-use muster_cluster::enums::AddonMode;
+use muster_model::enums::AddonMode;
 use muster_state::{
     Refusal,
     command::{RecordAddon, SetAddons},
@@ -111,7 +111,7 @@ fn bootstrap_addon_takes_corrections_until_it_is_ready_and_then_only_a_change_of
 
 #[test]
 fn consent_to_delete_ends_when_its_revision_has_been_applied() {
-    let (mut world, id) = (formed(), muster_cluster::addon::ObjectId::default());
+    let (mut world, id) = (formed(), muster_model::addon::ObjectId::default());
     world.done(set(AddonContent { prune: vec![id.clone()], recreate: vec![id], ..content(1) }));
     for (phase, left) in [(AddonPhase::Failed, 1), (AddonPhase::Progressing, 0)] {
         world.done(applied(1, phase));

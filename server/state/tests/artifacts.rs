@@ -1,6 +1,6 @@
 //! Tests of the records of bundles and OS images.
 
-use muster_cluster::{
+use muster_model::{
     artifact::{Artifact, ArtifactFile, ArtifactKind, FILE_BYTES_MAX},
     enums::SoftwareSource,
 };

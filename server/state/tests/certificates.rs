@@ -1,6 +1,6 @@
 //! Tests of control plane certificate renewal and the lock that serializes it.
 
-use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
+use muster_model::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
 use muster_state::{
     Blocker, JobId, NodeId, Refusal,
     command::{

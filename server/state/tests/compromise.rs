@@ -1,6 +1,6 @@
 //! Tests of who gets secrets after a cluster's keys were replaced as compromised, or a node's key was copied.
 
-use muster_cluster::ca_rotation::SigningKey;
+use muster_model::ca_rotation::SigningKey;
 use muster_state::{
     Digest, JobId, NodeId, Refusal,
     ca_rotation::record::{KeyPair, RotationOptions, RotationPass},

@@ -1,6 +1,6 @@
 //! Tests of recorded and derived conditions of clusters and nodes.
 
-use muster_cluster::condition::{
+use muster_model::condition::{
     ClusterCondition::{self, *},
     ConditionStatus::{self, False, NotApplicable, True, Unknown},
     NodeCondition,
@@ -219,7 +219,7 @@ fn node_ready_condition_mirrors_the_kubernetes_node_while_the_api_server_is_reac
 #[test]
 fn disk_degraded_condition_follows_the_agents_finding() {
     let mut world = formed();
-    let finding = muster_cluster::facts::Finding::warning("DiskDegraded", "md127 lacks a disk", "replace it");
+    let finding = muster_model::facts::Finding::warning("DiskDegraded", "md127 lacks a disk", "replace it");
     attach(&mut world, "04node", |hello| hello.preflight.findings = vec![finding]);
     assert_eq!(node_condition(&world, "04node", NodeCondition::DiskDegraded), "True/DiskMissing");
     attach(&mut world, "04node", |_| {});

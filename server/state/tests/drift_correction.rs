@@ -1,6 +1,6 @@
 //! Tests of drift correction: when checks are due, and the effects of their results.
 
-use muster_cluster::drift::CA_LOST;
+use muster_model::drift::CA_LOST;
 use muster_state::{
     JobId, NodeId, Reason,
     command::{JobOutcome, MaintenanceAction, RecordDriftCheck, RecordHello, RecordSettings, Report},

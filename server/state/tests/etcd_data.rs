@@ -1,6 +1,6 @@
 //! Tests of the identity of a cluster's etcd data, and of suspect snapshots.
 
-use muster_cluster::etcd::DataIdentity;
+use muster_model::etcd::DataIdentity;
 use muster_state::{
     PauseReason,
     command::{

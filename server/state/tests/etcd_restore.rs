@@ -4,7 +4,7 @@ mod histories;
 mod powered_off;
 mod stale_keys;
 
-use muster_cluster::ca_rotation::SigningKey;
+use muster_model::ca_rotation::SigningKey;
 use muster_state::{
     NodeId, PauseReason, Refusal,
     ca_rotation::record::KeyPair,
@@ -498,7 +498,7 @@ fn restore_reports_a_disconnected_worker_that_has_yet_to_register_again() {
 
 #[test]
 fn fresh_target_gets_its_os_and_the_software_of_the_snapshot_before_the_restore_is_prepared() {
-    use muster_cluster::{enums::SoftwareSource, install::Install};
+    use muster_model::{enums::SoftwareSource, install::Install};
     use muster_state::{command::Enrol, command::WipeDisk, facts::Facts};
 
     let mut world = with_snapshot();
@@ -646,7 +646,7 @@ fn findings_from_before_a_join_are_hidden_only_while_the_restore_needs_the_machi
     let checks = |world: &mut World, machine: u8| {
         let mut hello = world::hello(&id(machine), world.node(&id(machine)).facts.clone());
         hello.preflight.joined = false;
-        hello.preflight.findings = vec![muster_cluster::facts::Finding::warning("EtcdData", "seen", "delete it")];
+        hello.preflight.findings = vec![muster_model::facts::Finding::warning("EtcdData", "seen", "delete it")];
         world.done(RecordHello { stream: Some(STREAM), ..hello });
         world.state.findings(world.node(&id(machine))).iter().filter(|it| it.check == "EtcdData").count()
     };

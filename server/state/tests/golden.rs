@@ -9,7 +9,7 @@ pub(crate) mod samples;
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
-use muster_cluster::{
+use muster_model::{
     job::{JobArgument, RemovalMode, UndrainedReboot},
     maintenance::upgrade::Target,
     virtual_ip::Requirement,

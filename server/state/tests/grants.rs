@@ -1,6 +1,6 @@
 //! Tests of the authors and the audit records of settings that give lasting access.
 
-use muster_cluster::{ClusterSpec, configuration::Settings};
+use muster_model::{ClusterSpec, configuration::Settings};
 use muster_state::{
     Command, CommandEnvelope, Reason, Refusal, Request,
     command::{AddArtifact, AddUser, DeleteIssuer, RevokeUser, SetIssuer, Sweep, UpdateCluster},

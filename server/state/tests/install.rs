@@ -4,7 +4,7 @@ mod etcd_guard;
 mod network;
 mod wipe_consent;
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     artifact::{CONTROL_PLANE_IMAGES, DISK_IMAGE},
     enums::SoftwareSource,

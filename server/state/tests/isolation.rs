@@ -141,7 +141,7 @@ fn foreign_commands(world: &World) -> Vec<Command> {
         UnlockNode { node: node() }.into(),
         muster_state::command::RebindNode { node: node(), key: world::digest(99) }.into(),
         AdoptNode { node: node() }.into(),
-        muster_state::command::ReadUnitLog { node: node(), unit: muster_cluster::unit_log::Unit::Kubelet }.into(),
+        muster_state::command::ReadUnitLog { node: node(), unit: muster_model::unit_log::Unit::Kubelet }.into(),
         WipeDisk { node: node(), disks: [].into(), facts_revision: 1 }.into(),
         inspect(node()).into(),
         RequestPower::new(cluster(), [].into(), PowerAction::Off).into(),

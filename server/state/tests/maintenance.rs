@@ -21,7 +21,7 @@ mod tasks;
 mod tolerance;
 mod update_checks;
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     condition::ClusterCondition::{ControllerManagerReady, SchedulerReady},
     maintenance::{

@@ -245,7 +245,7 @@ fn machine_that_is_due_to_move_resumes_if_it_is_approved_into_its_next_pool() {
     world.settle();
     let place = world.node(&id).placement().unwrap().clone();
     let cluster = world.state.clusters.get_mut(&place.cluster).unwrap();
-    cluster.spec.pools.push(muster_cluster::Pool::new("next", place.role));
+    cluster.spec.pools.push(muster_model::Pool::new("next", place.role));
     cluster.configuration.moves.insert(place.name.clone(), "next".into());
     restore(&mut world);
     let queued = world.enrol_as(4, "04again", 4, None).node;

@@ -32,7 +32,7 @@ pub(crate) fn record(number: u64, ceiling_bytes: u64) -> RecordSnapshot {
         etcd_version: "3.6.5".into(),
         simulated: true,
         stale_pki: Vec::new(),
-        identity: muster_cluster::etcd::DataIdentity::default(),
+        identity: muster_model::etcd::DataIdentity::default(),
     };
     RecordSnapshot { node: "01node".into(), id: id(number), content, server: 1, ceiling_bytes }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::virtual_ip::{Instance, Status};
+use muster_model::virtual_ip::{Instance, Status};
 use muster_state::{
     Change, NodeId, State,
     facts::Preflight,

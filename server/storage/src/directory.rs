@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use muster_common::files::{self, keep_owner};
-use muster_primitives::planted::{Bug, is_planted};
+use muster_planted_bugs::{Bug, is_planted};
 
 use super::Error;
 

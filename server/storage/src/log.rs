@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 
-use muster_primitives::planted::{Bug, is_planted};
+use muster_planted_bugs::{Bug, is_planted};
 
 use super::Error;
 use super::backend::{Backend, Batch};

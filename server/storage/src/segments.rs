@@ -26,7 +26,7 @@ use std::ops::{Bound, Range};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use muster_primitives::planted::{Bug, is_planted};
+use muster_planted_bugs::{Bug, is_planted};
 use rustix::fs::FallocateFlags;
 
 use super::Error;

@@ -1,7 +1,7 @@
 //! Takes untrusted input through the state machine of two replicas, a Raft snapshot, and the encoding
 //! of API responses.
 
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{ApplyClusterResponse, NodeList};
 use muster_proto::join::v1::{AgentMessage, agent_message::Message as FromAgent};
 use muster_server::{clusters, join::wire::report, nodes};

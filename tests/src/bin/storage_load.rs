@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use muster_consensus::{Applied, Consensus, Machine, NoPeers, Options, Peer};
+use muster_consensus::{Applied, Consensus, NoPeers, Options, Peer, ReplicatedState};
 use muster_state::Stamp;
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ struct Write {
     padding: String,
 }
 
-impl Machine for StateStore {
+impl ReplicatedState for StateStore {
     type Command = Write;
     type Reply = bool;
     type Change = u64;

@@ -20,7 +20,7 @@ const CONNECT_PATTERNS: [&str; 8] = [
 const EXEMPT: [(&str, &str); 3] = [
     ("proto/src/generated/", "tonic writes a `connect` that nobody calls"),
     ("server/src/app/sockets.rs", "listens"),
-    ("server/destination/src/s3/transport.rs", "implements a trait named HttpConnector with muster-dial"),
+    ("server/backup-store/src/s3/transport.rs", "implements a trait named HttpConnector with muster-dial"),
 ];
 
 #[test]

@@ -36,12 +36,12 @@ const COMPONENTS: &[(&str, &str)] = &[
     // `cli`: writes the first user's context in the CLI's format.
     (
         "app",
-        "consistency_check api boot cli clock controller config consensus dashboard destination discovery history identity server_join kubernetes store membership \
+        "consistency_check api boot cli clock controller config consensus dashboard backup_store discovery history identity server_join kubernetes store membership \
          features peers pki releases seal sessions sign_in simulator storage telemetry web",
     ),
     // The client, which must not depend on server logic. `pki`: validates an import before sending
     // it.
-    ("cli", "audit backup destination kubeadm pki suggestion"),
+    ("cli", "audit backup backup_store kubeadm pki suggestion"),
     // Server logic. `kubernetes`: inspects a cluster before importing it.
     ("api", "backup clock kubeadm kubernetes store features peers pki releases sessions sign_in telemetry web"),
     // Above `api`: makes in-process calls on behalf of the signed-in user. `cli`: shares the CLI's
@@ -60,14 +60,14 @@ const COMPONENTS: &[(&str, &str)] = &[
     // Only `app` refers to it, and passes it to the others as a trait object.
     ("simulator", "features kubeadm kubernetes telemetry"),
     // The logic of all features, and the `context` that they share.
-    ("features", "audit backup clock destination history kubeadm store peers pki releases seal sessions sign_in"),
+    ("features", "audit backup clock backup_store history kubeadm store peers pki releases seal sessions sign_in"),
     // Infrastructure.
     ("store", "consensus process telemetry"),
     ("peers", "consensus process sessions telemetry"),
     ("consensus", "process storage"),
     ("identity", "config pki seal storage"),
     ("pki", "seal"),
-    ("destination", "backup"),
+    ("backup_store", "backup"),
     ("backup", "seal"),
     ("audit", ""),
     ("storage", "process"),
@@ -83,7 +83,7 @@ const COMPONENTS: &[(&str, &str)] = &[
     ("web", "clock pki telemetry"),
     ("telemetry", "clock"),
     ("logging", "config telemetry"),
-    ("config", "backup destination suggestion"),
+    ("config", "backup backup_store suggestion"),
     ("clock", ""),
     ("suggestion", ""),
 ];
@@ -100,7 +100,7 @@ const COMPONENT_PACKAGES: &[(&str, &[&str])] = &[
     ("storage", &["process"]),
     ("consensus", &[]),
     ("secrets", &["audit", "backup", "pki", "seal"]),
-    ("destination", &[]),
+    ("backup_store", &[]),
     ("kubeadm", &["suggestion"]),
     ("cli", &[]),
 ];
@@ -116,7 +116,7 @@ const WIRE_TYPES: &[(&str, &str)] = &[
     ("proto/", "the contracts themselves"),
     ("server/src/app/listeners.rs", "puts tonic's services on listeners"),
     ("server/cli/src/", "a client of admin/v1 that shows its messages"),
-    ("server/verdict/src/", "finds problems in the messages of admin/v1"),
+    ("server/health/src/", "finds problems in the messages of admin/v1"),
     ("server/src/server_join", "a client of enrolment/v1"),
     ("server/src/demo", "a client of admin/v1, like the command line"),
     ("server/src/enrolment/signing.rs", "a payload is encoded before it is sealed"),
@@ -184,10 +184,13 @@ fn package_and_module(path: &str) -> Option<(Option<&str>, String)> {
     let inside = path.strip_prefix("server/")?.strip_suffix(".rs")?;
     let (package, module) = match inside.strip_prefix("src/") {
         Some(module) => (None, module),
-        None => inside.split_once("/src/").map(|(package, module)| (Some(package), module))?,
+        None => {
+            let (directory, module) = inside.split_once("/src/")?;
+            let (package, _) = COMPONENT_PACKAGES.iter().find(|(name, _)| *name == directory.replace('-', "_"))?;
+            (Some(*package), module)
+        }
     };
-    let is_component = package.is_none_or(|package| COMPONENT_PACKAGES.iter().any(|(name, _)| *name == package));
-    (is_component && module != "lib").then(|| (package, module.replace('/', "::")))
+    (module != "lib").then(|| (package, module.replace('/', "::")))
 }
 
 /// Checks whether a file belongs to one of these components of `muster-server`.
@@ -236,7 +239,7 @@ fn state_crate_has_no_io_dependencies() {
         .into_iter()
         .filter(|name| {
             name.starts_with("muster-")
-                && !["muster-state", "muster-cluster", "muster-primitives"].contains(&name.as_str())
+                && !["muster-state", "muster-model", "muster-bytes", "muster-planted-bugs"].contains(&name.as_str())
         })
         .collect();
     assert_none("muster-state depends on a package of ours", ours);
@@ -253,7 +256,7 @@ fn planner_depends_only_on_the_state_machine() {
 fn change_to_the_state_machine_rebuilds_neither_the_cli_nor_storage() {
     for package in ["muster-cli", "muster-storage"] {
         let packages = graph::dependencies_of(package, "normal,build");
-        assert!(packages.contains("muster-primitives"), "{packages:?}");
+        assert!(packages.contains("muster-planted-bugs"), "{packages:?}");
         assert_none(&format!("{package} depends on"), banned_in(&packages, &["muster-state"]));
     }
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
-use muster_destination::{Author, Destination, S3Access};
+use muster_backup_store::{Author, Destination, S3Access};
 use muster_secrets::backup::testing::{archive_input, backup_bytes, mk_snapshot};
 use muster_secrets::backup::{Receipt, SignedReceipt};
 use muster_state::Digest;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Full, Limited};
-use muster_cluster::Cause;
+use muster_model::Cause;
 use rustls_pki_types::ServerName;
 use tokio::time::timeout;
 use tonic::body::Body;

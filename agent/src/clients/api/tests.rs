@@ -13,7 +13,7 @@ use rustls::{RootCertStore, ServerConfig};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::host::{Host as _, Machine};
+use crate::host::{Host as _, RealHost};
 use crate::jobs::join::readiness::has_changed;
 
 type Ca = CertifiedIssuer<'static, KeyPair>;
@@ -82,7 +82,7 @@ async fn serve(ca: &Ca) -> u16 {
     port
 }
 
-fn write_kubeconfig(host: &Machine, path: &str, port: u16, ca: &Ca, user: &Value) {
+fn write_kubeconfig(host: &RealHost, path: &str, port: u16, ca: &Ca, user: &Value) {
     let cluster = json!({ "server": format!("https://127.0.0.1:{port}"), "certificate-authority-data": STANDARD.encode(ca.pem()) });
     let config = json!({
         "current-context": "b",
@@ -97,7 +97,7 @@ fn write_kubeconfig(host: &Machine, path: &str, port: u16, ca: &Ca, user: &Value
 async fn agent_reads_and_annotates_its_own_node_with_the_kubelet_credentials() {
     const PEM: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
     let (root, ca, key) = (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate().unwrap());
-    let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
+    let (host, port) = (RealHost::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
     let certificate = CertificateParams::default().signed_by(&key, &ca).unwrap();
     host.write_atomic(PEM, 0o600, (certificate.pem() + &key.serialize_pem()).as_bytes()).unwrap();
     let user = json!({ "client-certificate": PEM, "client-key": format!("../..{PEM}") });
@@ -130,7 +130,7 @@ async fn agent_reads_and_annotates_its_own_node_with_the_kubelet_credentials() {
 async fn credentials_embedded_in_a_kubeconfig_work_and_are_not_leaked_in_errors() {
     let (root, ca, key) =
         (tempfile::tempdir().unwrap(), new_ca(), KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
-    let (host, port) = (Machine::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
+    let (host, port) = (RealHost::new(root.path().to_owned(), "", String::new()), serve(&ca).await);
     let certificate = STANDARD.encode(CertificateParams::default().signed_by(&key, &ca).unwrap().pem());
     let user = |key: String| json!({ "client-certificate-data": certificate, "client-key-data": key });
     write_kubeconfig(&host, CONTROLLER_MANAGER, port, &ca, &user(STANDARD.encode(key.serialize_pem())));

@@ -1,8 +1,8 @@
 //! The certificates of a simulated control-plane node. Only their expiry dates are modelled.
 
-use muster_cluster::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
-use muster_cluster::{Cause, JobArgument};
 use muster_common::files;
+use muster_model::certificates::{CertificateKind, CertificateValidity, DEFAULT_LIFETIME_MS};
+use muster_model::{Cause, JobArgument};
 
 use super::{SimulatedMachine, Simulator};
 use crate::host::clock::unix_ms;

@@ -2,11 +2,11 @@
 
 use std::sync::{MutexGuard, PoisonError};
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::encryption::{Encryption, KeyFingerprint};
-use muster_cluster::configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange, NodeConfiguration};
-use muster_cluster::host::{HOST_PATH, HostConfiguration};
 use muster_common::files;
+use muster_model::Cause;
+use muster_model::configuration::encryption::{Encryption, KeyFingerprint};
+use muster_model::configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange, NodeConfiguration};
+use muster_model::host::{HOST_PATH, HostConfiguration};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

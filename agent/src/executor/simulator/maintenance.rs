@@ -3,10 +3,10 @@
 //! Fault keywords: `Fails=KIND` fails each job of that kind, `RebootRequired` reports that a reboot
 //! is needed, and `Boots=v1.37.0` sets the Kubernetes version that runs after a reboot.
 
-use muster_cluster::Cause;
-use muster_cluster::ca_rotation::Revisions;
-use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
 use muster_common::files;
+use muster_model::Cause;
+use muster_model::ca_rotation::Revisions;
+use muster_model::maintenance::drain::REBOOT_REQUIRED;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

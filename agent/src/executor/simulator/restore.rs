@@ -3,7 +3,7 @@
 //! The fault keywords `RestoreRefused`, `StopFails` and `RestoreFails` make the jobs
 //! `prepare-restore`, `stop-control-plane` and `restore` fail.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use super::{SimulatedMachine, Simulator};
 use crate::instruction::JobKind;

@@ -1,5 +1,5 @@
-use muster_cluster::JobArgument;
-use muster_cluster::maintenance::upgrade::Target;
+use muster_model::JobArgument;
+use muster_model::maintenance::upgrade::Target;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -124,7 +124,7 @@ fn simulated_phase_duration_is_determined_by_the_seed_and_within_the_configured_
 
 #[tokio::test]
 async fn simulator_reports_the_last_applied_kubelet_configuration_and_keeps_its_kubelet_version() {
-    use muster_cluster::configuration::{APPLIED_PATH, CHANGE_PATH};
+    use muster_model::configuration::{APPLIED_PATH, CHANGE_PATH};
     use serde_json::json;
 
     let dir = tempfile::tempdir().unwrap();

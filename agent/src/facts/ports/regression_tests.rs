@@ -1,7 +1,7 @@
 //! Regression tests with realistic data centre network setups, modelled as fake `/sys/class/net`
 //! directories.
 
-use muster_cluster::{Facts, Selector};
+use muster_model::{Facts, Selector};
 
 use super::*;
 

@@ -4,8 +4,8 @@ use zeroize::Zeroizing;
 
 use super::*;
 
-fn mk_machine() -> Machine {
-    Machine::new(PathBuf::from("/"), "", format!("test-{}", std::process::id()))
+fn mk_machine() -> RealHost {
+    RealHost::new(PathBuf::from("/"), "", format!("test-{}", std::process::id()))
 }
 
 fn mk_call(script: &str, limit: Duration) -> Call {
@@ -155,7 +155,7 @@ async fn error_for_a_missing_executable_names_the_executable() {
 #[test]
 fn files_are_written_under_the_host_root_and_parent_directories_are_created() {
     let root = tempfile::tempdir().unwrap();
-    let machine = Machine::new(root.path().to_owned(), "", String::new());
+    let machine = RealHost::new(root.path().to_owned(), "", String::new());
     machine.write_atomic("/etc/kubernetes/pki/ca.crt", 0o644, b"ca").unwrap();
     assert_eq!(fs::read(root.path().join("etc/kubernetes/pki/ca.crt")).unwrap(), b"ca");
     assert!(machine.exists("/etc/kubernetes/pki/ca.crt") && machine.is_nonempty_dir("/etc/kubernetes/pki"));

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use tokio::time::sleep;
 
 use crate::host::Host;
@@ -65,12 +65,12 @@ mod tests {
     use tokio_util::sync::CancellationToken;
 
     use super::*;
-    use crate::host::{Call, Machine};
+    use crate::host::{Call, RealHost};
 
     #[tokio::test]
     #[ignore = "e2e: needs curl"]
     async fn real_curl_process_is_killed_when_an_endless_download_exceeds_the_limit() {
-        let (host, dir) = (Machine::new("/".into(), "", String::new()), tempfile::tempdir().unwrap());
+        let (host, dir) = (RealHost::new("/".into(), "", String::new()), tempfile::tempdir().unwrap());
         assert!(host.has_program("curl"), "curl is not installed");
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());

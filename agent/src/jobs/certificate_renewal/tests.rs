@@ -8,12 +8,12 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::FutureExt as _;
-use muster_cluster::KeyAlgorithm;
-use muster_cluster::certificates::{BACKDATED_MS, RenewalSettings};
+use muster_model::KeyAlgorithm;
+use muster_model::certificates::{BACKDATED_MS, RenewalSettings};
 use tempfile::TempDir;
 
 use super::*;
-use crate::host::{Machine, PodProcess};
+use crate::host::{PodProcess, RealHost};
 use crate::jobs::configuration::transaction::Transaction;
 use crate::jobs::kubeadm::certificates::{API_SERVER, PKI, with_restored_cas};
 use crate::jobs::update::renewal::configuration;
@@ -40,9 +40,9 @@ fn mk_kubeconfig(cas: &str, client: &str) -> String {
 }
 
 /// Creates a control-plane machine with external etcd and certificates valid for 6 minutes.
-fn mk_machine() -> (TempDir, Arc<Machine>) {
+fn mk_machine() -> (TempDir, Arc<RealHost>) {
     let root = tempfile::tempdir().unwrap();
-    let (machine, leaf) = (Machine::new(root.path().to_owned(), "", String::new()), mk_certificate(6 * 60_000));
+    let (machine, leaf) = (RealHost::new(root.path().to_owned(), "", String::new()), mk_certificate(6 * 60_000));
     for file in ["apiserver.crt", "apiserver.key", "apiserver-etcd-client.crt", "ca.key"] {
         machine.write_atomic(&format!("{PKI}/{file}"), 0o600, leaf.as_bytes()).unwrap();
     }

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use muster_cluster::configuration::difference::Difference;
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration};
+use muster_model::configuration::difference::Difference;
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 

@@ -1,6 +1,6 @@
 //! Reads the API server's encryption configuration.
 
-use muster_cluster::configuration::encryption::{Encryption, FLAG, KeyFingerprint};
+use muster_model::configuration::encryption::{Encryption, FLAG, KeyFingerprint};
 
 use super::manifest::{self, parse};
 use crate::host::Host;

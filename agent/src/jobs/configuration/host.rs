@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use muster_cluster::configuration::difference::{Difference, REDACTED};
-use muster_cluster::host::HostConfiguration;
+use muster_model::configuration::difference::{Difference, REDACTED};
+use muster_model::host::HostConfiguration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use zeroize::Zeroizing;

@@ -1,6 +1,6 @@
 //! Reads flags, images and volumes from static Pod manifests.
 
-use muster_cluster::configuration::difference::{Component, Document};
+use muster_model::configuration::difference::{Component, Document};
 use serde_json::Value;
 
 use crate::clients::api::{items, text};

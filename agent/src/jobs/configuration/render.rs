@@ -8,8 +8,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::release::VersionNumbers;
+use muster_model::Cause;
+use muster_model::release::VersionNumbers;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use muster_cluster::configuration::difference::Difference;
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration, encryption};
-use muster_cluster::facts::LIST_MAX;
-use muster_cluster::release::VersionNumbers;
+use muster_model::configuration::difference::Difference;
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration, encryption};
+use muster_model::facts::LIST_MAX;
+use muster_model::release::VersionNumbers;
 use serde_json::Value;
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
-use muster_cluster::Cause;
-use muster_cluster::restore::{CLUSTER_CONFIGURATION, DATABASE, FILES, INFO, SnapshotInfo};
 use muster_common::files;
+use muster_model::Cause;
+use muster_model::restore::{CLUSTER_CONFIGURATION, DATABASE, FILES, INFO, SnapshotInfo};
 use muster_proto::join::v1::GetSnapshotRequest;
 use muster_proto::join::v1::join_service_client::JoinServiceClient;
 use muster_trust::sealing::SealedToNode;
@@ -31,7 +31,7 @@ const RETRIES: (u32, Duration) = (6, Duration::from_secs(10));
 /// An unpacked etcd snapshot.
 #[derive(Debug)]
 pub(crate) struct Downloaded {
-    /// The directory that holds the archive's entries, under the names in [`muster_cluster::restore`].
+    /// The directory that holds the archive's entries, under the names in [`muster_model::restore`].
     pub(crate) directory: PathBuf,
     /// The node that took the snapshot, and its versions.
     pub(crate) info: SnapshotInfo,

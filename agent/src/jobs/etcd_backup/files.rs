@@ -6,7 +6,7 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use muster_cluster::configuration::APPLIED_PATH;
+use muster_model::configuration::APPLIED_PATH;
 use muster_trust::snapshot::{HostFile, PREAMBLE_BYTES_MAX, is_host_path};
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -223,11 +223,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::host::Machine;
+    use crate::host::RealHost;
 
     /// Returns a control plane whose API server has `flags`, and mounts `/srv/keys` at `/enc`.
-    fn control_plane(root: &Path, flags: &[&str], paths: &[&str]) -> Machine {
-        let host = Machine::new(root.to_owned(), "", String::new());
+    fn control_plane(root: &Path, flags: &[&str], paths: &[&str]) -> RealHost {
+        let host = RealHost::new(root.to_owned(), "", String::new());
         let mounts = json!([{ "name": "a", "mountPath": "/enc" }, { "name": "b", "mountPath": "/etc" }]);
         let volumes = json!([{ "name": "a", "hostPath": { "path": "/srv/keys/" } }, { "name": "b", "hostPath": { "path": "/etc" } }]);
         let pod =
@@ -274,7 +274,7 @@ mod tests {
         let host = control_plane(root.path(), &flags, &[included.as_slice(), &excluded].concat());
         let admission = b"plugins: [{path: limits.yaml}, {path: ./admission.yaml}, {path: /enc/audit.log}]";
         host.write_atomic("/srv/keys/admission.yaml", 0o600, admission).unwrap();
-        let mut applied = muster_cluster::configuration::NodeConfiguration::default();
+        let mut applied = muster_model::configuration::NodeConfiguration::default();
         applied.control_plane.patches = "/p/".to_owned();
         host.write_atomic(APPLIED_PATH, 0o600, json!(applied).to_string().as_bytes()).unwrap();
         let files = collect(&host).unwrap();

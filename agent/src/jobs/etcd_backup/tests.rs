@@ -4,15 +4,15 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use futures_util::stream;
-use muster_cluster::restore::{CLUSTER_CONFIGURATION, DATABASE, FILES, INFO};
 use muster_dial::ReservedPort;
+use muster_model::restore::{CLUSTER_CONFIGURATION, DATABASE, FILES, INFO};
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
 use super::*;
-use crate::host::Machine;
+use crate::host::RealHost;
 
 const KUBEADM_CONFIG: &str = "/registry/configmaps/kube-system/kubeadm-config";
 
@@ -62,7 +62,7 @@ fn version_is_read_from_the_image_tag() {
 /// An etcd cluster of 2 members. The first one belongs to the control plane `host`.
 struct Etcd {
     root: TempDir,
-    host: Machine,
+    host: RealHost,
     /// Each member's ports for peers, for TLS clients and for etcdctl.
     ports: [[u16; 3]; 2],
     _reserved: [[ReservedPort; 3]; 2],
@@ -78,7 +78,7 @@ impl Drop for Etcd {
 impl Etcd {
     async fn start() -> Self {
         let root = tempfile::tempdir().unwrap();
-        let host = Machine::new(root.path().to_owned(), "", String::new());
+        let host = RealHost::new(root.path().to_owned(), "", String::new());
         let reserved = [[(); 3]; 2].map(|all| all.map(|()| ReservedPort::new().unwrap()));
         let ports = reserved.each_ref().map(|all| all.each_ref().map(ReservedPort::number));
         let [ca_key, key] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());

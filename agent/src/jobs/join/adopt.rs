@@ -1,8 +1,8 @@
 //! The `adopt` step, which verifies that a machine already runs its Node in the cluster. It restarts
 //! nothing and deletes nothing.
 
-use muster_cluster::configuration::{APPLIED_PATH, POOL_PATCH};
-use muster_cluster::{Cause, Role};
+use muster_model::configuration::{APPLIED_PATH, POOL_PATCH};
+use muster_model::{Cause, Role};
 
 use crate::clients::ClusterHost;
 use crate::clients::api::{self, Request};

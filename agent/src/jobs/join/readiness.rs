@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use tokio::time::{Instant, sleep_until};
 
 use crate::clients::ClusterHost;

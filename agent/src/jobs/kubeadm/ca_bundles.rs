@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::drift::CA_LOST;
+use muster_model::drift::CA_LOST;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
@@ -134,7 +134,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::host::Machine;
+    use crate::host::RealHost;
 
     fn write(kubeadm: &Kubeadm, cas: usize, client: &str) -> Vec<u8> {
         let pem = STANDARD.encode("-----BEGIN CERTIFICATE-----\n".repeat(cas));
@@ -147,7 +147,7 @@ mod tests {
     #[test]
     fn ca_missing_from_a_kubeconfig_is_restored_only_if_a_certificate_renewal_dropped_it() {
         let root = tempfile::tempdir().unwrap();
-        let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
+        let kubeadm = Kubeadm::new(Arc::new(RealHost::new(root.path().to_owned(), "", String::new())));
         let host = kubeadm.host.as_ref();
         host.write_atomic(CA, 0o644, b"first").unwrap();
         let whole = write(&kubeadm, 2, "new");

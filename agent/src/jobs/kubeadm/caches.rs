@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_cluster::configuration::difference::Difference;
+use muster_model::configuration::difference::Difference;
 use tokio::time::Instant;
 
 /// The delay before the agent retries rendering the node's expected files for drift detection.

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use tokio_util::sync::CancellationToken;
 
 use super::cause::{self, Diagnosis, diagnose};

@@ -1,6 +1,6 @@
 //! Maps kubeadm's error messages to causes.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 /// A kubeadm failure, as parsed from its output.
 #[derive(Debug, Clone, PartialEq, Eq)]

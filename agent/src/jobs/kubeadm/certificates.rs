@@ -1,8 +1,8 @@
 //! Reads the certificates that kubeadm created on a control-plane node.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::ca_rotation::{REVISIONS_PATH, Revisions};
-use muster_cluster::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
+use muster_model::ca_rotation::{REVISIONS_PATH, Revisions};
+use muster_model::certificates::{BACKDATED_MS, CertificateKind, CertificateValidity};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
 use x509_parser::public_key::PublicKey;

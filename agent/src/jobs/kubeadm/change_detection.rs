@@ -1,7 +1,7 @@
 //! Reads a node's version and the time of its last upgrade from kubeadm's files, without spawning
 //! processes.
 
-use muster_cluster::artifact::{CONTAINERD, RUNC};
+use muster_model::artifact::{CONTAINERD, RUNC};
 use serde_json::Value;
 
 use super::Kubeadm;

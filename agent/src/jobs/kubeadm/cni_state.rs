@@ -37,12 +37,12 @@ mod tests {
     use std::time::{Duration, UNIX_EPOCH};
 
     use super::*;
-    use crate::host::Machine;
+    use crate::host::RealHost;
 
     #[test]
     fn only_empty_results_and_reservations_that_nobody_is_writing_are_deleted() {
         let root = tempfile::tempdir().unwrap();
-        let host = Machine::new(root.path().to_owned(), "", String::new());
+        let host = RealHost::new(root.path().to_owned(), "", String::new());
         let files = [
             ("results/pods-1a-eth0", "", 60, false),
             ("results/pods-2b-eth0", "{}", 60, true),

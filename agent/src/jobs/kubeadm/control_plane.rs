@@ -1,7 +1,7 @@
 //! Inspects the certificates and static Pods of a joined control-plane node. Only the readiness
 //! check sends requests; the rest is cheap enough to run every few seconds.
 
-use muster_cluster::certificates::{CertificateKind, CertificateValidity, DAY_MS, DEFAULT_LIFETIME_MS};
+use muster_model::certificates::{CertificateKind, CertificateValidity, DAY_MS, DEFAULT_LIFETIME_MS};
 
 use super::certificates::{self, API_SERVER, CA};
 use super::{Kubeadm, kubelet_certificate};
@@ -76,7 +76,7 @@ pub(crate) fn loopback(host: &dyn Host, process: &PodProcess) -> CertificateVali
     let manifest = String::from_utf8_lossy(&host.read(&API.manifest()).unwrap_or_default()).into_owned();
     let tag = manifest.split_once("kube-apiserver:v").map_or("", |(_, rest)| rest);
     let minor =
-        tag.split(|c: char| c.is_whitespace() || "\"'@".contains(c)).next().and_then(muster_cluster::release::minor);
+        tag.split(|c: char| c.is_whitespace() || "\"'@".contains(c)).next().and_then(muster_model::release::minor);
     let life_ms = DEFAULT_LIFETIME_MS * if minor.is_some_and(|minor: u32| minor >= 33) { 3 } else { 1 };
     // Round to whole days so that clock adjustments do not change the report.
     let ends_ms = process.started_ms / DAY_MS * DAY_MS + life_ms;

@@ -1,7 +1,7 @@
 //! Identifies the Node and the cluster of a machine that has already joined one.
 
-use muster_cluster::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
-use muster_cluster::{Role, claim};
+use muster_model::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
+use muster_model::{Role, claim};
 use muster_trust::Pin;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;

@@ -1,7 +1,7 @@
 //! Remediation hints for failures. A hint is chosen by matching kubeadm's output and the logs
 //! against known patterns. If none matches, the default hint for the [`Cause`] is used.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use crate::report::{MESSAGE_BYTES_MAX, clip};
 

@@ -16,15 +16,15 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::{fs, io};
 
-use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
-use muster_cluster::{Cause, JobArgument, Role};
+use muster_model::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_model::{Cause, JobArgument, Role};
 use tokio::net::UnixListener;
 
 use super::Kubeadm;
 use crate::clients::ClusterHost;
 use crate::clients::api::{Request, Response};
 use crate::clients::etcd::EtcdError;
-use crate::host::{Call, Entry, EntryKind, Exit, Host, Machine, OnLine, Output, Proxy, Tail, Volume};
+use crate::host::{Call, Entry, EntryKind, Exit, Host, OnLine, Output, Proxy, RealHost, Tail, Volume};
 use crate::preflight::{Finding, JoinProgress, Preflight, Requirements};
 use crate::report::{EtcdMembers, Failure};
 
@@ -36,7 +36,7 @@ type Program = Box<dyn Fn(&TestHost, &str) -> (i32, String) + Send + Sync>;
 
 struct TestHost {
     root: tempfile::TempDir,
-    machine: Machine,
+    machine: RealHost,
     /// Scripted commands by command-line prefix. The last match wins.
     programs: Mutex<Vec<(&'static str, Arc<Program>)>>,
     calls: Mutex<Vec<String>>,
@@ -56,7 +56,7 @@ impl TestHost {
     /// Creates a host that passes all preflight checks.
     fn new() -> Arc<Self> {
         let root = tempfile::tempdir().unwrap();
-        let machine = Machine::new(root.path().to_owned(), "", String::new());
+        let machine = RealHost::new(root.path().to_owned(), "", String::new());
         let (programs, calls, sockets, ports, volumes, running, proxy, sources) = Default::default();
         let host = Self { root, machine, programs, calls, sockets, ports, volumes, running, proxy, sources };
         for program in ["kubeadm", "kubelet", "kubectl", "containerd", "crio", "runc", "journalctl"] {

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::process::{Command, Stdio};
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use rustix::fs::{Advice, fadvise};
 use tokio_util::sync::CancellationToken;
 

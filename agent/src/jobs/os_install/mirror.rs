@@ -9,8 +9,8 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use muster_cluster::Cause;
-use muster_cluster::install::OsInstall;
+use muster_model::Cause;
+use muster_model::install::OsInstall;
 use rustix::fs::{Advice, fadvise};
 use tokio_util::sync::CancellationToken;
 

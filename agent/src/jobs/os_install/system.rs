@@ -16,7 +16,7 @@ use super::target::Target;
 use super::{Installation, Installer, OnStep, cannot, record, succeeded};
 use crate::facts::{self, Facts};
 use crate::host::service::system::System;
-use crate::host::{Exit, Host, Machine, service, volume};
+use crate::host::{Exit, Host, RealHost, service, volume};
 use crate::jobs::JobReporter;
 use crate::jobs::configuration::host::HostRecord;
 use crate::report::JobResult;
@@ -101,8 +101,8 @@ impl Installer<'_> {
     /// Installs the agent and copies this machine's settings and identity into the system at
     /// `root`.
     fn populate(&self, root: &Path, new_ids: &NewIds) -> io::Result<()> {
-        // `Machine` refuses to follow the image's symlinks out of `root`.
-        let system = Machine::new(root.to_owned(), "", String::new());
+        // `RealHost` refuses to follow the image's symlinks out of `root`.
+        let system = RealHost::new(root.to_owned(), "", String::new());
         for path in FILES_WITH_IDS.into_iter().filter(|path| system.exists(path)) {
             rewrite(&system, path, new_ids)?;
         }
@@ -110,7 +110,7 @@ impl Installer<'_> {
         service::install(&image, None, &[]).map_err(io::Error::other)?;
         self.copy_units(&system)?;
         // Before its installation, a machine has no host settings other than its confirmed network.
-        let mut host_settings = HostRecord::load(&Machine::new(self.root.clone(), "", String::new()));
+        let mut host_settings = HostRecord::load(&RealHost::new(self.root.clone(), "", String::new()));
         if !host_settings.network.files.is_empty() {
             host_settings.store_network(&system)?;
         }
@@ -142,8 +142,8 @@ impl Installer<'_> {
     }
 
     /// Copies the drop-ins of the agent's unit, and the console's unit if it is enabled.
-    fn copy_units(&self, system: &Machine) -> io::Result<()> {
-        let running = Machine::new(self.root.clone(), "", String::new());
+    fn copy_units(&self, system: &RealHost) -> io::Result<()> {
+        let running = RealHost::new(self.root.clone(), "", String::new());
         let drop_ins = format!("{UNITS}/muster-agent.service.d");
         for path in running.files(&drop_ins)?.into_iter().map(|name| format!("{drop_ins}/{name}")) {
             // A drop-in may set a token.

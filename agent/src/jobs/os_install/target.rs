@@ -4,8 +4,8 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 
-use muster_cluster::Cause;
-use muster_cluster::install::disk::Disk;
+use muster_model::Cause;
+use muster_model::install::disk::Disk;
 use rustix::fs::OFlags;
 
 use super::record::{AREA, Digest, Mark, Record, SECTOR};

@@ -8,15 +8,15 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use muster_cluster::install::OsInstall;
-use muster_cluster::install::disk::DiskSelector;
-use muster_cluster::maintenance::upgrade::NamedFile;
+use muster_model::install::OsInstall;
+use muster_model::install::disk::DiskSelector;
+use muster_model::maintenance::upgrade::NamedFile;
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::facts::disks::tests::{add_disk, write};
-use crate::host::Machine;
+use crate::host::RealHost;
 use crate::identity::Identity;
 use crate::instruction::{JobKind, Key, Mode, Payload};
 use crate::report::Failure;
@@ -63,7 +63,7 @@ zstd -q raw
 /// has data.
 struct Rig {
     dir: tempfile::TempDir,
-    host: Machine,
+    host: RealHost,
     state_dir: PathBuf,
     root_ca: Vec<u8>,
     loops: Vec<String>,
@@ -78,7 +78,7 @@ impl Rig {
         let dir = tempfile::tempdir().unwrap();
         let root_ca = rcgen::generate_simple_self_signed(["root".to_owned()]).unwrap().cert.der().to_vec();
         write(&dir.path().join("bin/mdadm"), MDADM);
-        let host = Machine::new("/".into(), dir.path().join("bin").to_str().unwrap(), String::new());
+        let host = RealHost::new("/".into(), dir.path().join("bin").to_str().unwrap(), String::new());
         let state_dir = dir.path().join("state");
         let mut rig = Self { dir, host, state_dir, root_ca, loops: Vec::new() };
         rig.sh(&format!("set -- '{arguments}' {ROOT_UUID} {ESP_PARTUUID}\n{BUILD_IMAGE}"));
@@ -264,7 +264,7 @@ async fn cluster_member_is_refused() {
     for trace in ["var/lib/etcd/member/wal", "etc/kubernetes/kubelet.conf"] {
         let root = tempfile::tempdir().unwrap();
         write(&root.path().join(trace), "");
-        let kubeadm = Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new())));
+        let kubeadm = Kubeadm::new(Arc::new(RealHost::new(root.path().to_owned(), "", String::new())));
         let job = mk_job("job-1", OsInstall::default(), root.path());
         let reporter = mk_reporter(&job);
         let result = Box::pin(kubeadm.execute(job, &reporter)).await;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::Cause;
-use muster_cluster::enums::OsUpdates;
-use muster_cluster::maintenance::patch::Package;
+use muster_model::Cause;
+use muster_model::enums::OsUpdates;
+use muster_model::maintenance::patch::Package;
 
 use super::{DOWNLOADS, KUBERNETES, Packages, refuse, words};
 use crate::jobs::{failed, write_failure};

@@ -1,7 +1,7 @@
 //! OS updates with dnf 4 or 5, and rpm.
 
-use muster_cluster::enums::OsUpdates;
-use muster_cluster::maintenance::patch::Package;
+use muster_model::enums::OsUpdates;
+use muster_model::maintenance::patch::Package;
 
 use super::{DOWNLOADS, KUBERNETES, Packages, refuse, words};
 use crate::host::Host;

@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::Role;
-use muster_cluster::facts::{DISK_DEGRADED, KUBELET_CERTIFICATE};
+use muster_model::Role;
+use muster_model::facts::{DISK_DEGRADED, KUBELET_CERTIFICATE};
 
 use super::checks::Checks;
 use crate::clients::api;

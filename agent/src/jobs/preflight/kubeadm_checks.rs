@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::release::minor;
+use muster_model::Cause;
+use muster_model::release::minor;
 use serde_json::{Value, json};
 
 use crate::host::{Call, Exit, Host};

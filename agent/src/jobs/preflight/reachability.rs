@@ -4,8 +4,8 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use muster_cluster::release::minor;
-use muster_cluster::requirements::Stage;
+use muster_model::release::minor;
+use muster_model::requirements::Stage;
 use tokio::task::JoinSet;
 
 use super::checks::Checks;

@@ -1,7 +1,7 @@
 //! Checks for OS and container runtime settings that kubeadm accepts but that break Pods,
 //! immediately or after a reboot. These checks only produce warnings.
 
-use muster_cluster::release::minor;
+use muster_model::release::minor;
 
 use super::checks::{Checks, KUBELET_UNIT};
 use crate::jobs::kubeadm::traces::KUBELET_PORT;

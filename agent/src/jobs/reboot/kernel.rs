@@ -2,7 +2,7 @@
 
 use std::io::Read as _;
 
-use muster_cluster::maintenance::patch::KERNEL_BOOT_FAILED;
+use muster_model::maintenance::patch::KERNEL_BOOT_FAILED;
 
 use crate::host::Host;
 use crate::host::content::read_text;

@@ -7,8 +7,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::JobArgument;
-use muster_primitives::planted::{Bug, is_planted};
+use muster_model::JobArgument;
+use muster_planted_bugs::{Bug, is_planted};
 use tokio::time::{Instant, sleep};
 
 use crate::instruction::{JobKind, Mode};

@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::configuration::config_map::flags;
-use muster_cluster::configuration::{LocalSettings, NodeConfiguration};
+use muster_model::configuration::config_map::flags;
+use muster_model::configuration::{LocalSettings, NodeConfiguration};
 use serde_json::{Map, Value, json};
 
 use crate::clients::api::{items, text};

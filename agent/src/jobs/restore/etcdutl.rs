@@ -1,8 +1,8 @@
 //! Runs etcdutl to turn a snapshot's database into the data directory of a new etcd cluster.
 
-use muster_cluster::Cause;
-use muster_cluster::release::VersionNumbers;
-use muster_cluster::restore::{DATABASE, RestoreTarget};
+use muster_model::Cause;
+use muster_model::release::VersionNumbers;
+use muster_model::restore::{DATABASE, RestoreTarget};
 use serde_json::Value;
 
 use super::{Restore, SNAPSHOT};

@@ -4,8 +4,8 @@
 //! earlier point therefore starts no control plane. An API server on an empty etcd would make every
 //! worker delete its Pods.
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration};
+use muster_model::Cause;
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration};
 use zeroize::Zeroizing;
 
 use super::stop::{list, move_aside, node_files, replaced_dir, stop_components};

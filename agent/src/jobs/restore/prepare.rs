@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration};
-use muster_cluster::release::VersionNumbers;
-use muster_cluster::restore::{CLUSTER_CONFIGURATION, DATABASE};
+use muster_model::Cause;
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration};
+use muster_model::release::VersionNumbers;
+use muster_model::restore::{CLUSTER_CONFIGURATION, DATABASE};
 use serde_json::{Value, json};
 
 use super::config::Config;

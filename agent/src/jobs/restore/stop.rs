@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::APPLIED_PATH;
+use muster_model::Cause;
+use muster_model::configuration::APPLIED_PATH;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 

@@ -7,7 +7,7 @@ mod scripted;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use muster_cluster::configuration::APPLIED_PATH;
+use muster_model::configuration::APPLIED_PATH;
 
 use super::*;
 use crate::host::static_pods::{API, ETCD};

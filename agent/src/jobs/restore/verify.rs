@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::enums::SoftwareSource;
-use muster_cluster::maintenance::upgrade::NamedFile;
+use muster_model::Cause;
+use muster_model::enums::SoftwareSource;
+use muster_model::maintenance::upgrade::NamedFile;
 use serde_json::Value;
 use tokio::time::Instant;
 

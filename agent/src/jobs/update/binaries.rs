@@ -2,9 +2,9 @@
 //! user-provided files if there are any, and otherwise from package repositories. They are kept in a
 //! staging directory until a job installs them.
 
-use muster_cluster::Cause;
-use muster_cluster::artifact::{CNI_PLUGINS, CONTAINERD, CRICTL, FROM_SERVERS, RUNC};
-use muster_cluster::maintenance::upgrade::NamedFile;
+use muster_model::Cause;
+use muster_model::artifact::{CNI_PLUGINS, CONTAINERD, CRICTL, FROM_SERVERS, RUNC};
+use muster_model::maintenance::upgrade::NamedFile;
 
 use super::Upgrade;
 use super::checkpoint::STAGE;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use serde_json::{Value, json};
 
 use super::Upgrade;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration};
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration};
 use zeroize::Zeroizing;
 
 use crate::host::Host;

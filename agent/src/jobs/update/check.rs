@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use futures_util::future::{join_all, join3};
-use muster_cluster::Cause;
-use muster_cluster::artifact::FROM_SERVERS;
-use muster_cluster::drift::Addon;
-use muster_cluster::release::problem::{Problem, ProblemKind};
+use muster_model::Cause;
+use muster_model::artifact::FROM_SERVERS;
+use muster_model::drift::Addon;
+use muster_model::release::problem::{Problem, ProblemKind};
 use tokio::time::timeout;
 
 use super::Upgrade;

@@ -3,10 +3,10 @@
 //! The agent first replaces all static Pod manifests at once, and then runs `kubeadm upgrade`.
 //! kubeadm replaces a manifest again only if it differs from the one that kubeadm would generate.
 
-use muster_cluster::Cause;
-use muster_cluster::certificates::RenewalSettings;
-use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
-use muster_cluster::release::VersionNumbers;
+use muster_model::Cause;
+use muster_model::certificates::RenewalSettings;
+use muster_model::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
+use muster_model::release::VersionNumbers;
 use serde_json::json;
 use tokio::time::Instant;
 

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use tokio::time::Instant;
 
 use super::health::Awaited;

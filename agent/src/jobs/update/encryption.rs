@@ -1,8 +1,8 @@
 //! Prevents changes to the API server's encryption configuration that make stored data unreadable.
 //! `--overwrite-drift` does not bypass these checks.
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::encryption::{FLAG, Key};
+use muster_model::Cause;
+use muster_model::configuration::encryption::{FLAG, Key};
 
 use super::change::Change;
 use crate::host::Host;

@@ -1,7 +1,7 @@
 //! The `upgrade-etcd` job, and the checks that protect etcd's data during an update.
 
-use muster_cluster::Cause;
-use muster_cluster::release::VersionNumbers;
+use muster_model::Cause;
+use muster_model::release::VersionNumbers;
 use serde_json::Value;
 
 use super::Upgrade;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use tokio::time::Instant;
 
 use super::leases::HeldLease;

@@ -9,11 +9,11 @@ mod services;
 
 use std::time::Duration;
 
-use muster_cluster::configuration::APPLIED_PATH;
-use muster_cluster::host::network::{check_complete, placeholder};
-use muster_cluster::host::{HOST_PATH, HostConfiguration};
-use muster_cluster::maintenance::upgrade::Target;
-use muster_cluster::{Cause, Faults};
+use muster_model::configuration::APPLIED_PATH;
+use muster_model::host::network::{check_complete, placeholder};
+use muster_model::host::{HOST_PATH, HostConfiguration};
+use muster_model::maintenance::upgrade::Target;
+use muster_model::{Cause, Faults};
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 

@@ -1,8 +1,8 @@
 //! Fetches the container images of the target Kubernetes version. They are imported from
 //! a bundle or user-provided archives, or pulled by the container runtime.
 
-use muster_cluster::Cause;
-use muster_cluster::drift::Addon;
+use muster_model::Cause;
+use muster_model::drift::Addon;
 use serde_json::Value;
 use tokio::time::sleep;
 

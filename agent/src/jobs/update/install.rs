@@ -6,9 +6,9 @@
 
 mod kernel;
 
-use muster_cluster::Cause;
-use muster_cluster::enums::SoftwareSource;
-use muster_cluster::release::minor;
+use muster_model::Cause;
+use muster_model::enums::SoftwareSource;
+use muster_model::release::minor;
 
 use super::Upgrade;
 use super::binaries::{self, KUBELET};

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::enums::SoftwareSource;
+use muster_model::enums::SoftwareSource;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 

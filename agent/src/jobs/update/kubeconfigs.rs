@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::{APPLIED_PATH, NodeConfiguration};
+use muster_model::Cause;
+use muster_model::configuration::{APPLIED_PATH, NodeConfiguration};
 use tokio::time::Instant;
 
 use super::Upgrade;

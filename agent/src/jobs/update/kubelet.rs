@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::release::minor;
+use muster_model::Cause;
+use muster_model::release::minor;
 use tokio::time::{Instant, sleep};
 
 use super::binaries::{KUBEADM, KUBECTL, KUBELET};

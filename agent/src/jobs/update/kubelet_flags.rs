@@ -1,6 +1,6 @@
 //! Edits the flags in the kubelet's `kubeadm-flags.env`.
 
-use muster_cluster::configuration::config_map::Flag;
+use muster_model::configuration::config_map::Flag;
 
 /// The start of the line that holds the flags.
 const VARIABLE: &str = "KUBELET_KUBEADM_ARGS=";

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_cluster::maintenance::upgrade::Target;
+use muster_model::maintenance::upgrade::Target;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 

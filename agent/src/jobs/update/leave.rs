@@ -1,8 +1,8 @@
 //! The job that takes a control plane out of service before its etcd member is removed.
 
-use muster_cluster::Cause;
-use muster_cluster::job::{JobArgument, RemovalMode};
-use muster_cluster::maintenance::upgrade::Target;
+use muster_model::Cause;
+use muster_model::job::{JobArgument, RemovalMode};
+use muster_model::maintenance::upgrade::Target;
 use tokio::time::Instant;
 
 use super::{OUTAGE_TIMEOUT, Upgrade, take_over};

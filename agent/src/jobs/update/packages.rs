@@ -4,9 +4,9 @@
 mod distribution;
 mod repository;
 
-use muster_cluster::Cause;
-use muster_cluster::enums::SoftwareSource;
-use muster_cluster::release::minor;
+use muster_model::Cause;
+use muster_model::enums::SoftwareSource;
+use muster_model::release::minor;
 use tokio::time::Instant;
 
 use super::binaries::{KUBEADM, Program};

@@ -1,11 +1,11 @@
 //! The jobs `prepare-patch` and `patch`, which download and install OS updates and the runtime of a
 //! replaced bundle. See docs/clusters/os-updates.md.
 
-use muster_cluster::Cause;
-use muster_cluster::enums::OsUpdates;
-use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
-use muster_cluster::maintenance::patch::{Package, Patch, PatchResult};
-use muster_cluster::maintenance::upgrade::Target;
+use muster_model::Cause;
+use muster_model::enums::OsUpdates;
+use muster_model::maintenance::drain::REBOOT_REQUIRED;
+use muster_model::maintenance::patch::{Package, Patch, PatchResult};
+use muster_model::maintenance::upgrade::Target;
 
 use super::checkpoint::STAGE;
 use super::{Upgrade, check_files};

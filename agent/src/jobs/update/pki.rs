@@ -5,10 +5,10 @@ pub(crate) mod files;
 mod signer;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::Cause;
-use muster_cluster::ca_rotation::Revisions;
-use muster_cluster::certificates::RenewalSettings;
-use muster_cluster::maintenance::upgrade::Target;
+use muster_model::Cause;
+use muster_model::ca_rotation::Revisions;
+use muster_model::certificates::RenewalSettings;
+use muster_model::maintenance::upgrade::Target;
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use tokio::time::Instant;
 use zeroize::Zeroizing;

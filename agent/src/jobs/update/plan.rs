@@ -2,11 +2,11 @@
 //! fail or would discard manual edits. The `prepare-update` job stops after this planning step. The
 //! other update jobs repeat it before they write any file.
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::config_map::{self, flags};
-use muster_cluster::configuration::difference::{Component, Difference};
-use muster_cluster::configuration::encryption::FLAG;
-use muster_cluster::configuration::{CHANGE_PATH, ConfigurationChange, DEFAULT_PATCHES, NodeConfiguration, Part};
+use muster_model::Cause;
+use muster_model::configuration::config_map::{self, flags};
+use muster_model::configuration::difference::{Component, Difference};
+use muster_model::configuration::encryption::FLAG;
+use muster_model::configuration::{CHANGE_PATH, ConfigurationChange, DEFAULT_PATCHES, NodeConfiguration, Part};
 use serde_json::{Value, json};
 
 use super::binaries::{KUBEADM, KUBELET};

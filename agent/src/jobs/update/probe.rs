@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
+use muster_model::Cause;
+use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
 use serde_json::Value;
 use tokio::time::Instant;
 

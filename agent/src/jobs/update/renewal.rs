@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::certificates::RenewalSettings;
+use muster_model::Cause;
+use muster_model::certificates::RenewalSettings;
 use serde_json::json;
 use zeroize::Zeroizing;
 
@@ -95,7 +95,7 @@ pub(crate) fn configuration(
     settings: RenewalSettings,
     directory: &str,
 ) -> Option<String> {
-    let minor = muster_cluster::release::minor(version)?;
+    let minor = muster_model::release::minor(version)?;
     let api = if minor >= V1BETA4_SINCE { "kubeadm.k8s.io/v1beta4" } else { "kubeadm.k8s.io/v1beta3" };
     let present = API_SERVER.read(host);
     let present_key = present.as_ref().and_then(|present| present.key_algorithm.clone());

@@ -1,7 +1,7 @@
 //! The `repair-control-plane` job, which returns the components that are down to the files in the
 //! baseline. It needs neither the API nor kubeadm, and leaves healthy components alone.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use super::change::Change;
 use super::health::Awaited;

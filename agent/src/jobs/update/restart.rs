@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use tokio::time::{Instant, sleep};
 
 use super::health::Restarted;

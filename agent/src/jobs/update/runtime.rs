@@ -5,9 +5,9 @@ mod config;
 
 use std::collections::BTreeMap;
 
-use muster_cluster::enums::SoftwareSource;
-use muster_cluster::maintenance::upgrade::NamedFile;
-use muster_cluster::{Cause, artifact};
+use muster_model::enums::SoftwareSource;
+use muster_model::maintenance::upgrade::NamedFile;
+use muster_model::{Cause, artifact};
 use tokio::time::Instant;
 
 use super::checkpoint::STAGE;

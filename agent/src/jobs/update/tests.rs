@@ -15,9 +15,9 @@ mod timeouts;
 
 use std::sync::{Arc, Mutex};
 
-use muster_cluster::JobArgument;
-use muster_cluster::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
-use muster_cluster::maintenance::upgrade::NamedFile;
+use muster_model::JobArgument;
+use muster_model::drift::{APPROVES_RENEWALS, APPROVES_TOKENS, Addon, OPENS_CLUSTER_INFO};
+use muster_model::maintenance::upgrade::NamedFile;
 use sha2::{Digest as _, Sha256};
 use tokio_util::sync::CancellationToken;
 

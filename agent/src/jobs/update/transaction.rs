@@ -8,9 +8,9 @@
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
 
-use muster_cluster::Cause;
-use muster_cluster::configuration::APPLIED_PATH;
-use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
+use muster_model::Cause;
+use muster_model::configuration::APPLIED_PATH;
+use muster_model::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 
 use super::change::Change;
 use super::etcd::RollbackProof;

@@ -193,7 +193,7 @@ fn instance(entry: &Entry, Link { interface, source, is_macvlan, .. }: &Link) ->
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::virtual_ip::Instance;
+    use muster_model::virtual_ip::Instance;
 
     use super::*;
 

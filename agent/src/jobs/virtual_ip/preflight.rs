@@ -3,8 +3,8 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use muster_cluster::virtual_ip::Requirement;
-use muster_cluster::{Cause, JobArgument};
+use muster_model::virtual_ip::Requirement;
+use muster_model::{Cause, JobArgument};
 
 use super::LOOKUP_TIMEOUT;
 use super::files::{Programs, router_id};
@@ -32,7 +32,7 @@ pub(crate) async fn run_job(host: &dyn Host, job: &Job) -> JobResult {
 async fn check_keepalived_version(host: &dyn Host) -> Result<(), String> {
     // keepalived prints a line such as `Keepalived v2.2.7 (01/16,2022)` to stderr.
     let printed = commands::first_line(host, "sh", &["-c", "keepalived --version 2>&1"]).await;
-    match printed.split(' ').nth(1).and_then(muster_cluster::release::VersionNumbers::of) {
+    match printed.split(' ').nth(1).and_then(muster_model::release::VersionNumbers::of) {
         Some(found) if (found.major, found.minor) < (2, 2) => {
             Err(format!("keepalived {}.{} is too old: install version 2.2 or later", found.major, found.minor))
         }

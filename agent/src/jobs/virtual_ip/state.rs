@@ -1,6 +1,6 @@
 //! Merges the server's virtual IPs into the stored ones, and saves them.
 
-use muster_cluster::virtual_ip::Instance;
+use muster_model::virtual_ip::Instance;
 
 use crate::host::Host;
 use crate::host::virtual_ips::{Entry, PATH};

@@ -5,13 +5,13 @@ mod restore;
 
 use std::time::Duration;
 
-use muster_cluster::{Cause, JobArgument};
+use muster_model::{Cause, JobArgument};
 
 use super::*;
 use crate::report::{EtcdMember, EtcdMembers, Membership, NodeObservation, Tristate};
 
-fn mk_step(id: &str, kind: JobKind) -> Step {
-    Step {
+fn mk_step(id: &str, kind: JobKind) -> AssignedJob {
+    AssignedJob {
         id: id.to_owned(),
         kind,
         open: true,
@@ -22,7 +22,7 @@ fn mk_step(id: &str, kind: JobKind) -> Step {
     }
 }
 
-fn mk_instruction(attempt: u32, steps: Vec<Step>) -> Instruction {
+fn mk_instruction(attempt: u32, steps: Vec<AssignedJob>) -> Instruction {
     Instruction {
         revision: 1,
         attempt,
@@ -136,7 +136,7 @@ fn join_step_waits_until_the_server_has_recorded_the_previous_step() {
 
 #[test]
 fn join_step_does_not_run_until_the_server_allows_it() {
-    let gated = Step { open: false, ..mk_step("etcd-join", JobKind::JoinEtcd) };
+    let gated = AssignedJob { open: false, ..mk_step("etcd-join", JobKind::JoinEtcd) };
     assert!(!has_open(&Driver::instructed(Journal::default(), mk_instruction(1, vec![gated])).actions));
     let held = Instruction { hold: true, ..mk_instruction(1, vec![mk_step("join", JobKind::JoinWorker)]) };
     let mut driver = Driver::instructed(Journal::default(), held.clone());

@@ -5,7 +5,7 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use muster_cluster::condition::CRASH_LOOPING;
+use muster_model::condition::CRASH_LOOPING;
 use muster_proto::join::v1::TunnelTarget;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::either::Either;

@@ -4,7 +4,7 @@
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
 
-use muster_cluster::unit_log::{LINES_MAX, MESSAGE_BYTES_MAX, Query, Record, Unit};
+use muster_model::unit_log::{LINES_MAX, MESSAGE_BYTES_MAX, Query, Record, Unit};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -129,7 +129,7 @@ fn container_line(line: &str) -> Option<Line> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::host::Machine;
+    use crate::host::RealHost;
 
     #[test]
     fn container_log_times_are_converted_from_the_zone_of_the_runtime() {
@@ -150,7 +150,7 @@ mod tests {
     #[tokio::test]
     async fn followed_log_is_redacted_continues_after_a_restart_and_ends_with_its_reader() {
         let root = tempfile::tempdir().unwrap();
-        let host = Machine::new(root.path().to_owned(), "", String::new());
+        let host = RealHost::new(root.path().to_owned(), "", String::new());
         let write = |run: u8, lines: &[(u8, &str)]| {
             let lines = lines.iter().map(|(second, text)| format!("1970-01-01T00:00:0{second}Z stderr F {text}\n"));
             let path = format!("/var/log/pods/kube-system_etcd-cp1_1a/etcd/{run}.log");

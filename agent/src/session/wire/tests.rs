@@ -1,4 +1,4 @@
-use muster_cluster::Cause;
+use muster_model::Cause;
 use muster_proto::join::v1;
 use muster_trust::sealing::seal_to;
 

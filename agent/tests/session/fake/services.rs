@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use muster_cluster::JobKind;
+use muster_model::JobKind;
 use muster_proto::enrolment::v1 as enrolment;
 use muster_proto::enrolment::v1::enrol_request::Message as EnrolPayload;
 use muster_proto::enrolment::v1::enrol_response::Message as Answer;

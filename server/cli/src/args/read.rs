@@ -1,7 +1,7 @@
 //! Arguments of the read-only commands: get, describe, wait, events and logs.
 
 use clap::{Args, ValueEnum, builder::PossibleValuesParser};
-use muster_cluster::unit_log::Unit;
+use muster_model::unit_log::Unit;
 use strum::VariantArray as _;
 
 use super::values::{self, Condition, LabelQuery, Subject};

@@ -107,7 +107,7 @@ fn token_subcommands_parse() {
         "token create --pool worker --ttl 1h30m --uses 5 --selector mac=52-54-00-12-34-AB --selector label.rack=r1";
     let Command::Token(TokenCommand::Create(args)) = command(line) else { panic!() };
     assert_eq!((args.pool.as_deref(), args.ttl, args.uses), (Some("worker"), Duration::from_secs(5400), Some(5)));
-    let selector = muster_cluster::Selector::from_terms(&args.selector).unwrap();
+    let selector = muster_model::Selector::from_terms(&args.selector).unwrap();
     assert_eq!((selector.macs, selector.labels["rack"].as_str()), (vec!["52:54:00:12:34:ab".to_owned()], "r1"));
 
     check_refused("token create --uses 0", "1..");

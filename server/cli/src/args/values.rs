@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-use muster_cluster::{Selector, naming::NamePattern};
+use muster_model::{Selector, naming::NamePattern};
 
 /// Maximum accepted duration: 10 years. A longer one is most likely a typo.
 const DURATION_MAX: Duration = Duration::from_secs(10 * 366 * 24 * 3600);

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use indicatif::HumanBytes;
-use muster_destination::{Catalog, Destination, Entry, Location, S3Access};
+use muster_backup_store::{Catalog, Destination, Entry, Location, S3Access};
 use muster_proto::admin::v1::{RunScheduledBackupRequest, ScheduledBackups};
 use muster_secrets::backup::Receipt;
 use muster_trust::Pin;

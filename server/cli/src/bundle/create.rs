@@ -1,5 +1,5 @@
 //! `muster bundle create`: downloads the binaries and container images of one Kubernetes version, and
-//! writes them to one file. See [`muster_cluster::artifact`] for the format.
+//! writes them to one file. See [`muster_model::artifact`] for the format.
 
 mod cache;
 mod images;
@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::digest;
 use flate2::read::MultiGzDecoder;
 use indicatif::HumanBytes;
-use muster_cluster::artifact::{self, Artifact, ArtifactFile, ArtifactKind};
 use muster_kubeadm::{addons::image::Reference, version::KubernetesVersion};
+use muster_model::artifact::{self, Artifact, ArtifactFile, ArtifactKind};
 use serde::Serialize;
 use tempfile::NamedTempFile;
 

@@ -1,8 +1,8 @@
 //! Formatting of control plane certificates.
 
 use jiff::Timestamp;
-use muster_cluster::certificates::{CertificateKind, CertificateValidity};
-use muster_cluster::facts::Row;
+use muster_model::certificates::{CertificateKind, CertificateValidity};
+use muster_model::facts::Row;
 use muster_proto::admin::v1::{
     CertificateExpiry, Cluster, ControlPlaneCertificates, Node, control_plane_certificates::Renewal,
 };

@@ -4,9 +4,9 @@
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use muster_health::{FleetView, testing::noon};
 use muster_proto::admin::services::*;
 use muster_proto::admin::v1::*;
-use muster_verdict::{FleetView, testing::noon};
 use tokio_stream::wrappers::TcpListenerStream;
 use tokio_stream::{Stream, StreamExt as _};
 use tonic::{Request, Response, Status as Refusal};
@@ -558,7 +558,7 @@ muster_proto::impl_service!(
             let world = self.begin_call()?;
             let (nodes, clusters) = (world.nodes.iter().collect(), world.clusters.iter().collect());
             let known = FleetView { nodes, clusters, status: Some(&world.status), now: noon() };
-            let verdict = request.get_ref().verdict.then(|| muster_verdict::evaluate(&known));
+            let verdict = request.get_ref().verdict.then(|| muster_health::evaluate(&known));
             let status = Status { verdict, ..world.status.clone() };
             if request.get_ref().confirmed && status.stale {
                 return Err(Refusal::unavailable("timed out waiting for a quorum to confirm the leader"));

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use flate2::{Compression, write::GzEncoder};
-use muster_cluster::{ClusterSpec, addon::AddonSpec};
 use muster_common::files::parent_dir;
 use muster_kubeadm::addons::{Parsed, Parser, YAML_BYTES_MAX, warnings};
 use muster_kubeadm::subnets;
+use muster_model::{ClusterSpec, addon::AddonSpec};
 use muster_proto::admin::v1::{AddonFile, AddonSource, AddonSources, Cluster};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;

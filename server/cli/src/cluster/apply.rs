@@ -1,6 +1,6 @@
 //! `muster cluster apply`: creates or updates a cluster from a cluster file.
 
-use muster_cluster::{
+use muster_model::{
     ClusterSpec, condition::ClusterCondition, configuration::files::STORED_SOURCE, release::VersionNumbers,
 };
 use muster_proto::admin::v1::{ApplyClusterRequest, ApplyClusterResponse, Cluster, FileContent, RolloutPlan};

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use muster_cluster::{Admission, CsrApproval};
 use muster_kubeadm::controller_rbac::Subject;
+use muster_model::{Admission, CsrApproval};
 
 use crate::args::values;
 

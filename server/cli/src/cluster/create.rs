@@ -1,11 +1,11 @@
 //! `muster cluster create`: creates a cluster with one pool per role.
 
-use muster_cluster::{
+use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
+use muster_model::{
     ClusterSpec, KeyAlgorithm, Kubernetes, Pool, Role,
     enums::UnknownVariant,
     names::{check_label, check_subnets},
 };
-use muster_kubeadm::cluster_spec::{check_endpoint, check_version};
 use muster_proto::admin::v1::CreateClusterRequest;
 
 use super::addons::Addons;

@@ -8,8 +8,8 @@ mod spans;
 
 use std::collections::BTreeMap;
 
-use muster_cluster::{ClusterSpec, Fault, check::Faults};
 use muster_kubeadm::{cluster_spec, kubeadm_file::is_kubeadm_file, spec_secrets};
+use muster_model::{ClusterSpec, Fault, check::Faults};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

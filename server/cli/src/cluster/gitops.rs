@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use muster_cluster::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_common::files::parent_dir;
 use muster_kubeadm::{cross_field_validation, subnets};
+use muster_model::{ClusterSpec, Pool, configuration::files::STORED_SOURCE};
 use muster_proto::admin::v1::FileContent;
 
 use super::addons::Addons;
@@ -72,7 +72,7 @@ pub(crate) fn validate(path: &Path, dirs: &SourceDirs, console: &mut Console) ->
 }
 
 pub(crate) fn schema(console: &mut Console) -> Result<Exit, Failure> {
-    console.data(&json_pretty(&muster_cluster::schema::cluster_file())?).map(|()| Exit::Done)
+    console.data(&json_pretty(&muster_model::schema::cluster_file())?).map(|()| Exit::Done)
 }
 
 pub(super) async fn export(name: Option<&str>, session: &Session, console: &mut Console) -> Result<(), Failure> {

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use muster_cluster::{ClusterSpec, Kubernetes, names::check_label};
 use muster_kubeadm::kubeadm_file::{self, ConvertedConfig};
+use muster_model::{ClusterSpec, Kubernetes, names::check_label};
 use muster_proto::admin::v1::{ImportClusterRequest, PkiFile, SetClusterCredentialsRequest};
 use muster_secrets::pki;
 use muster_secrets::pki::kubeconfig::{BYTES_MAX, Kubeconfig};

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use muster_cluster::ClusterSpec;
-use muster_cluster::configuration::files::{FILES_BYTES_MAX, STORED_SOURCE};
+use muster_model::ClusterSpec;
+use muster_model::configuration::files::{FILES_BYTES_MAX, STORED_SOURCE};
 use muster_proto::admin::v1::FileContent;
 
 use super::sources::Sources;

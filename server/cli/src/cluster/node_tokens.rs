@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use muster_cluster::{Admission, ClusterSpec, Role};
 use muster_common::files;
+use muster_model::{Admission, ClusterSpec, Role};
 use muster_proto::admin::v1::NodeToken;
 use serde::Serialize;
 use zeroize::Zeroizing;

@@ -6,7 +6,7 @@ pub(crate) mod pool;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{AddonStatus, Cluster};
 
 use crate::console::{Table, age, format_timestamp, plain};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
-use muster_cluster::{Role, condition::ClusterCondition};
+use muster_model::{Role, condition::ClusterCondition};
 use muster_proto::admin::v1::{
     EtcdSnapshot, MaintenanceRequest, Node, RestoreClusterRequest, RestorePlan, TakeEtcdSnapshotRequest,
     cluster_restore::Stage, restore_cluster_request::Machine,

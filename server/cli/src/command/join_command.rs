@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::names::check_subdomain;
+use muster_model::names::check_subdomain;
 use muster_proto::admin::v1::CreateJoinCommandRequest;
 
 use crate::args::{Format, JoinCommandArgs};

@@ -13,8 +13,8 @@ mod shortcuts;
 mod waiting;
 
 use clap::Parser as _;
-use muster_cluster::Facts;
-use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role};
+use muster_model::Facts;
+use muster_model::{ClusterSpec, NamedNode, NodeName, Pool, Role};
 use muster_proto::admin::v1::{Cluster, Node, Status};
 use muster_proto::enrolment::v1::Phase;
 

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use muster_cluster::condition::{ClusterCondition, NodeCondition};
+use muster_model::condition::{ClusterCondition, NodeCondition};
 use muster_proto::admin::v1::{Cluster, Kind, ListNodesRequest, Node, WatchRequest, node::HealthProblem, put::Item};
 use muster_proto::admin::v1::{ListServersRequest, Rollout, Server, server::State as ServerState};
 use muster_proto::enrolment::v1::Phase;

@@ -1,7 +1,7 @@
 //! Human-readable times: kubectl-style ages and UTC timestamps.
 
 use jiff::Timestamp;
-pub(crate) use muster_verdict::show::span;
+pub(crate) use muster_health::show::span;
 
 /// Placeholder for an unknown time.
 const UNKNOWN: &str = "<unknown>";

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::io::{Cursor, Write};
 use std::rc::Rc;
 
-pub(crate) use muster_verdict::testing::{ago, noon};
+pub(crate) use muster_health::testing::{ago, noon};
 
 use super::{Console, Format, StderrHandle};
 

@@ -27,7 +27,7 @@ const IN_DIRECTORY: &str = "config.toml";
 /// Fails if the directory is invalid, the name is taken and `replace` is not set, or a file cannot
 /// be written.
 pub(crate) fn add(path: &Path, name: &str, directory: &Path, replace: bool) -> Result<(), Failure> {
-    muster_cluster::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
+    muster_model::names::check_label(name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
     let imported = current(&directory.join(IN_DIRECTORY))?;
     Session::from_context(&imported, None)?;
     // The files are named after the key's fingerprint, so that a different key is never

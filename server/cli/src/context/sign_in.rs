@@ -22,7 +22,7 @@ pub(crate) fn for_sign_in(path: &Path, globals: &Globals) -> Result<(String, Opt
     let mut config = if path.exists() { read(path)? } else { Config::default() };
     let is_first = config.contexts.is_empty() && globals.context.is_none();
     let name = if is_first { DEFAULT_NAME.to_owned() } else { name_of(globals, &config, path)? };
-    muster_cluster::names::check_label(&name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
+    muster_model::names::check_label(&name).map_err(|why| invalid(&format!("invalid context name: {why}")))?;
     let old = config.contexts.remove(&name).map(|context| context.resolve_paths(path));
     if old.as_ref().is_some_and(|context| !context.is_signed_in()) {
         let failure = Failure::new(

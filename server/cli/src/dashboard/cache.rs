@@ -343,7 +343,7 @@ impl Records {
     pub(super) fn servers_header(&self) -> String {
         match &self.silent {
             Some(_) if !self.is_refused => "no server answers".to_owned(),
-            None if self.status != Status::default() => muster_verdict::servers_header(&self.status),
+            None if self.status != Status::default() => muster_health::servers_header(&self.status),
             _ => String::new(),
         }
     }

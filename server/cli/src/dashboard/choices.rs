@@ -1,6 +1,6 @@
 //! The options and actions that the pages offer to a user.
 
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{Node, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 
@@ -31,7 +31,7 @@ fn require_selection(mut options: Vec<Choice>) -> Vec<Choice> {
 /// Returns the user role that is required to approve or unlock a node whose role is `role_of_node`.
 /// Control-plane nodes require an administrator, because they receive the cluster's keys.
 pub(super) fn role_to_admit(role_of_node: &str) -> Role {
-    if role_of_node == muster_cluster::Role::ControlPlane.word() { Role::Admin } else { Role::Approver }
+    if role_of_node == muster_model::Role::ControlPlane.word() { Role::Admin } else { Role::Approver }
 }
 
 /// Checks whether `node` is pending approval and a user with `role` may approve it.
@@ -179,7 +179,7 @@ pub(super) fn consequence(operation: NodeAction, node: &Node) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::Pool;
+    use muster_model::Pool;
 
     use super::*;
     use crate::dashboard::FleetCache;
@@ -192,8 +192,7 @@ mod tests {
     #[test]
     fn only_an_administrator_can_approve_or_unlock_a_control_plane_node() {
         let fleet_cache = FleetCache::default();
-        let pools =
-            vec![Pool::new("cp", muster_cluster::Role::ControlPlane), Pool::new("w", muster_cluster::Role::Worker)];
+        let pools = vec![Pool::new("cp", muster_model::Role::ControlPlane), Pool::new("w", muster_model::Role::Worker)];
         let waits = Node {
             name: String::new(),
             suggested_name: "cp-2".into(),

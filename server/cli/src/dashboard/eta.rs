@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use muster_cluster::Role;
+use muster_model::Role;
 use muster_proto::admin::v1::Node;
 
 /// Maximum time since a machine became Ready, in milliseconds, for it to count towards the join

@@ -1,6 +1,6 @@
 //! Helpers that count and describe machines for the dashboard.
 
-use muster_cluster::Role;
+use muster_model::Role;
 use muster_proto::admin::v1::{Cluster, ClusterLock, Node, Token, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 

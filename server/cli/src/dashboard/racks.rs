@@ -69,7 +69,7 @@ type PoolLayout = (Option<String>, BTreeMap<String, (usize, Option<String>)>);
 
 impl Racks {
     pub(super) fn of(records: &Records) -> Self {
-        let of_pool = |pool: &muster_cluster::Pool| {
+        let of_pool = |pool: &muster_model::Pool| {
             let names = pool
                 .nodes
                 .iter()
@@ -192,7 +192,7 @@ pub(super) fn counts<'a>(tiles: impl Iterator<Item = &'a Tile> + Clone) -> Vec<(
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::{Pool, Role};
+    use muster_model::{Pool, Role};
 
     use super::*;
     use crate::dashboard::FleetCache;

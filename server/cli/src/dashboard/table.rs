@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use muster_cluster::{Facts, enums::OsUpdates};
+use muster_model::{Facts, enums::OsUpdates};
 use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};

@@ -12,8 +12,8 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use http::{Extensions, HeaderMap, Request, header};
-use muster_cluster::Facts;
-use muster_cluster::{ClusterSpec, Pool};
+use muster_model::Facts;
+use muster_model::{ClusterSpec, Pool};
 use muster_proto::admin::v1::{Cluster, Kind, Node, PhaseTime, Token, put::Item, token};
 use muster_proto::enrolment::v1::Phase;
 use tokio::sync::mpsc::Receiver;
@@ -162,7 +162,7 @@ pub(super) fn mk_racked(number: usize, rack: &str, unit: usize) -> Node {
 }
 
 pub(super) fn add(fleet_cache: &FleetCache, nodes: impl IntoIterator<Item = Node>) {
-    add_with(fleet_cache, vec![Pool::new("w", muster_cluster::Role::Worker)], nodes);
+    add_with(fleet_cache, vec![Pool::new("w", muster_model::Role::Worker)], nodes);
 }
 
 pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl IntoIterator<Item = Node>) {
@@ -178,7 +178,7 @@ pub(super) fn add_with(fleet_cache: &FleetCache, pools: Vec<Pool>, nodes: impl I
 fn send_verdict(fleet_cache: &FleetCache) {
     fleet_cache.change(|records| {
         let (nodes, clusters) = (records.machines().collect(), records.clusters.values().collect());
-        let verdict = muster_verdict::evaluate(&muster_verdict::FleetView {
+        let verdict = muster_health::evaluate(&muster_health::FleetView {
             nodes,
             clusters,
             status: None,
@@ -292,7 +292,7 @@ async fn approving_a_machine_with_duplicate_hardware_ids_requires_an_explicit_ch
 #[ignore = "e2e: slow"]
 async fn approval_and_token_forms_are_rejected_if_no_pool_is_selected() {
     let pages = mk_open().await;
-    let pools = [("cp", muster_cluster::Role::ControlPlane), ("w", muster_cluster::Role::Worker)];
+    let pools = [("cp", muster_model::Role::ControlPlane), ("w", muster_model::Role::Worker)];
     let unplaced = Node { cluster: String::new(), pool: String::new(), ..mk_node(1, "PendingApproval") };
     add_with(&pages.fleet_cache, pools.map(|(name, role)| Pool::new(name, role)).to_vec(), [unplaced]);
     let (_, _, machine) = pages.get("/machine/000001").await;

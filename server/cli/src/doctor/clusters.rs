@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::condition::ClusterCondition;
+use muster_model::condition::ClusterCondition;
 use muster_proto::admin::v1::condition;
 
 use super::fleet::{Endpoint, Fleet};

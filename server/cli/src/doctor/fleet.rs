@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
-use muster_cluster::condition::ClusterCondition;
+use muster_model::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Event, Node, Server, Status, event::Reason, server::State as ServerState};
 
 use super::probe::{ServerProbe, is_same};

@@ -12,7 +12,7 @@ use super::probe::ServerProbe;
 use super::*;
 use crate::client::reach::{Connection, Reachability};
 use crate::console::testing::noon;
-use muster_verdict::testing::mk_condition;
+use muster_health::testing::mk_condition;
 
 fn in_days(days: i64) -> Option<At> {
     Some(At { seconds: noon().as_second() + days * 86_400, nanos: 0 })
@@ -50,7 +50,7 @@ fn found(change: impl FnOnce(&mut Fleet)) -> Vec<Finding> {
     let mut fleet = mk_fleet();
     change(&mut fleet);
     let (nodes, clusters) = (fleet.nodes.iter().collect(), fleet.clusters.iter().collect());
-    let verdict = muster_verdict::evaluate(&muster_verdict::FleetView {
+    let verdict = muster_health::evaluate(&muster_health::FleetView {
         nodes,
         clusters,
         status: fleet.status.as_ref(),

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use muster_cluster::facts::is_placeholder;
-use muster_cluster::install::disk::DiskSelector;
-use muster_cluster::names::{is_label_key, is_label_value};
-use muster_cluster::{NamedNode, Selector};
+use muster_model::facts::is_placeholder;
+use muster_model::install::disk::DiskSelector;
+use muster_model::names::{is_label_key, is_label_value};
+use muster_model::{NamedNode, Selector};
 
 use super::columns::{self, ColumnKind, format_column_names, normalise_key};
 use super::formats::Record;

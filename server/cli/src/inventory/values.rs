@@ -3,8 +3,8 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::NodeName;
-use muster_cluster::facts::is_placeholder;
+use muster_model::NodeName;
+use muster_model::facts::is_placeholder;
 
 /// Strips the quoting that stops a spreadsheet from treating a cell as a number, as in `="0012"`.
 pub(super) fn unquote(cell: &str) -> &str {

@@ -1,7 +1,7 @@
 //! The commands that maintain nodes. Each requests its operation and follows its
 //! progress. The operation runs on the servers, so it continues if this command is interrupted.
 
-use muster_cluster::Role;
+use muster_model::Role;
 use muster_proto::admin::v1::{
     ListNodesRequest, MaintainNodesRequest, Node, maintain_nodes_request::Action, node_maintenance::Step,
 };
@@ -72,7 +72,7 @@ pub(crate) async fn run(
 pub(crate) fn warnings(node: &Node) -> impl Iterator<Item = String> {
     let findings = node.preflight.iter().flat_map(|report| &report.findings);
     findings
-        .filter(|it| it.check != muster_cluster::maintenance::drain::REBOOT_REQUIRED)
+        .filter(|it| it.check != muster_model::maintenance::drain::REBOOT_REQUIRED)
         .map(|it| it.plan_warning(&node.name))
 }
 

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::Role;
+use muster_model::Role;
 use muster_proto::admin::v1::{Cluster, Node, Rollout, RolloutPlan};
 
 use crate::console::{format_timestamp, plain, plain_lines, span};
@@ -81,7 +81,7 @@ pub(crate) fn maintenance_lines(cluster: &Cluster) -> Vec<String> {
 
 /// Formats the names of `nodes` as `w1, w2`, followed by `and 7 more` if the list is long.
 pub(crate) fn node_names<'a>(nodes: impl ExactSizeIterator<Item = &'a Node>) -> String {
-    plain(&muster_verdict::show::node_names(nodes))
+    plain(&muster_health::show::node_names(nodes))
 }
 
 /// Returns a warning if the cluster's API is unavailable while `node` is down.
@@ -102,7 +102,7 @@ pub(crate) fn api_outage(cluster: &Cluster, node: &Node) -> Option<String> {
 /// Checks whether the cluster's endpoint is the name or the address of `node`.
 fn is_endpoint(cluster: &Cluster, node: &Node) -> bool {
     let (spec, endpoint) = (show::spec(cluster), show::endpoint(cluster));
-    let (host, facts) = (muster_cluster::configuration::endpoint::host(&endpoint), node.facts.as_deref());
+    let (host, facts) = (muster_model::configuration::endpoint::host(&endpoint), node.facts.as_deref());
     let Ok(address) = host.parse::<IpAddr>() else {
         let first_label = host.split('.').next().unwrap_or(host);
         let is_host = |name: &String| name.eq_ignore_ascii_case(host) || name.eq_ignore_ascii_case(first_label);

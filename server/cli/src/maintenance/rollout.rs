@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use muster_cluster::{maintenance::upgrade::NamedFile, release::VersionNumbers};
+use muster_model::{maintenance::upgrade::NamedFile, release::VersionNumbers};
 use muster_proto::admin::v1::{MaintenanceRequest, RolloutPlan, UpgradeClusterRequest, UpgradeRelease};
 
 use crate::args::{RolloutArgs, UpgradeArgs};

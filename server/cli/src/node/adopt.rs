@@ -1,10 +1,10 @@
 //! `muster node adopt`: puts machines that already run Nodes under Muster's management.
 
-use muster_cluster::facts::MEMBER_MISMATCH;
-use muster_cluster::requirements::NOT_CHECKED;
+use muster_health::show::{finding, is_adoptable};
+use muster_model::facts::MEMBER_MISMATCH;
+use muster_model::requirements::NOT_CHECKED;
 use muster_proto::admin::v1::{Node, NodeRequest};
 use muster_proto::enrolment::v1::Phase;
-use muster_verdict::show::{finding, is_adoptable};
 
 use super::args::AdoptArgs;
 use super::{change_each, changed};

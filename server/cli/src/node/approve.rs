@@ -1,7 +1,7 @@
 //! `muster node approve` for a single machine. Approval fails if the machine's key or reported
 //! facts have changed since they were shown to the user.
 
-use muster_cluster::names::check_subdomain;
+use muster_model::names::check_subdomain;
 use muster_proto::admin::v1::{ApproveNodeRequest, Cluster, ListNodesRequest, NameSuggestion, Node};
 
 use super::{approval, approved};
@@ -140,7 +140,7 @@ fn pool_of_role(cluster: &Cluster, role: &str) -> Result<String, Failure> {
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::{ClusterSpec, Pool, Role};
+    use muster_model::{ClusterSpec, Pool, Role};
 
     use super::*;
 

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use muster_proto::admin::v1::{ApproveNodeRequest, ApproveNodesRequest, Node};
 
 use super::approved;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::{NodeName, Role};
+use muster_model::{NodeName, Role};
 use muster_proto::admin::v1::{ApproveNodeRequest, ListNodesRequest, Node};
 use muster_proto::enrolment::v1::Phase;
 
@@ -177,7 +177,7 @@ fn resolve_name_conflicts(all: &mut [Candidate]) {
 fn table(all: &[Candidate]) -> Table {
     let mut table = Table::new(["NAME", "HOSTNAME", "CLUSTER", "POOL", "ID", "FINGERPRINT", "REMARK"]);
     for Candidate { machine, to, name, note, excluded } in all {
-        let host = machine.facts.as_ref().map(|facts| muster_cluster::claim::word(&facts.hostname)).unwrap_or_default();
+        let host = machine.facts.as_ref().map(|facts| muster_model::claim::word(&facts.hostname)).unwrap_or_default();
         let excluded = excluded.map(|why| format!("SKIPPED: {why}"));
         let name = if excluded.is_some() { "" } else { name.as_str() };
         let remarks: Vec<&str> =

@@ -57,7 +57,7 @@ impl CriticalPath {
             };
             let peers = joins
                 .iter()
-                .filter(|(it, _)| it.cluster == node.cluster && it.role == muster_cluster::Role::ControlPlane.word());
+                .filter(|(it, _)| it.cluster == node.cluster && it.role == muster_model::Role::ControlPlane.word());
             let causes =
                 peers.filter_map(|(other, phases)| Some((*other, &phases[..=phases.iter().rposition(is_cause)?])));
             let end = |phases: &[PhaseTime]| phases.last().map_or(from, |it| it.left_unix_ms);

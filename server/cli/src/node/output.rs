@@ -1,7 +1,7 @@
 //! Formatting of nodes.
 
 use jiff::Timestamp;
-use muster_cluster::{Facts, Preflight, condition::NodeCondition, enums::OsUpdates};
+use muster_model::{Facts, Preflight, condition::NodeCondition, enums::OsUpdates};
 use muster_proto::admin::v1::{Condition, Node, StepStatus, node::HealthProblem, node_maintenance::Step};
 use muster_proto::enrolment::v1::Phase;
 

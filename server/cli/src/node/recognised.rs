@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::Facts;
-use muster_cluster::{ClusterSpec, NodeName, Role, claim};
+use muster_model::Facts;
+use muster_model::{ClusterSpec, NodeName, Role, claim};
 use muster_proto::admin::v1::{ApproveNodeRequest, Node};
 use muster_trust::Pin;
 

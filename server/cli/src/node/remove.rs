@@ -160,7 +160,7 @@ fn hint_after_forgetting(node: &Node) -> String {
     }
     let left = if node.only_control_plane {
         ". Leave the machine as it is: it holds the cluster's data, and its approval restores the node"
-    } else if node.attempt > 0 && node.role == muster_cluster::Role::ControlPlane.word() {
+    } else if node.attempt > 0 && node.role == muster_model::Role::ControlPlane.word() {
         ". Its Node and its etcd member remain, and the member still counts towards quorum. To remove them, approve \
          it, which restores the node, then remove it without --forget"
     } else if node.attempt > 0 {

@@ -1,7 +1,7 @@
 //! `muster node wipe-disk`: gives or cancels the consent to destroy the data on disks.
 
-use muster_cluster::Pool;
-use muster_cluster::install::disk::Disk;
+use muster_model::Pool;
+use muster_model::install::disk::Disk;
 use muster_proto::admin::v1::{Node, WipeDiskRequest};
 use muster_proto::enrolment::v1::Phase;
 
@@ -118,7 +118,7 @@ fn question(consents: &[Consent]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::{Facts, Role};
+    use muster_model::{Facts, Role};
 
     use super::*;
 

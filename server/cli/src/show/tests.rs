@@ -1,7 +1,7 @@
 //! Tests of the exact output for resources other than nodes.
 
 use jiff::Timestamp;
-use muster_cluster::{Admission, ClusterSpec, Discovery, Kubernetes, Pool, Role};
+use muster_model::{Admission, ClusterSpec, Discovery, Kubernetes, Pool, Role};
 use muster_proto::admin::v1::{
     CertificateExpiry, Cluster, ClusterLock, Event, PhaseCount, Status, Token, event, token,
 };
@@ -60,7 +60,7 @@ fn cluster_table_shows_ready_and_desired_counts() {
 fn conditions_and_reported_versions_are_shown() {
     use muster_proto::admin::v1::condition::Status::{False, Unknown};
 
-    use muster_verdict::testing::{mk_condition, mk_conditions};
+    use muster_health::testing::{mk_condition, mk_conditions};
     let bad = [
         mk_condition("EtcdQuorum", Unknown, "Stale", &[]),
         mk_condition("SchedulerReady", False, "NotRunning", &["cp2"]),

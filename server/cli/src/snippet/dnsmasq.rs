@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use clap::Args;
 use ipnet::Ipv4Net;
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 
 use crate::exit::{Exit, Failure};
 
@@ -71,7 +71,7 @@ fn parse_interface(text: &str) -> Result<String, String> {
 }
 
 fn parse_image(text: &str) -> Result<String, String> {
-    muster_cluster::names::check_subdomain(text).map(|()| text.to_owned())
+    muster_model::names::check_subdomain(text).map(|()| text.to_owned())
 }
 
 fn parse_directory(text: &str) -> Result<String, String> {

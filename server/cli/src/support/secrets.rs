@@ -3,7 +3,7 @@
 
 use std::sync::LazyLock;
 
-use muster_cluster::condition::ClusterCondition;
+use muster_model::condition::ClusterCondition;
 use muster_proto::admin::v1::{Cluster, Condition, Node};
 use regex::Regex;
 use serde_json::Value;

@@ -63,8 +63,8 @@ async fn existing_file_is_not_overwritten() {
 
 #[test]
 fn support_bundle_redacts_drift_values_and_secret_kubelet_settings() {
-    use muster_cluster::Preflight;
-    use muster_cluster::configuration::difference::Difference;
+    use muster_model::Preflight;
+    use muster_model::configuration::difference::Difference;
     use muster_proto::admin::v1::{Cluster, ClusterConfiguration, Condition, Node};
 
     let conditions = vec![Condition { r#type: "Drifted".into(), message: "canary".into(), ..Condition::default() }];

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::Clock;
 use super::estimate::ClockEstimate;
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::peer_liveness::PeerLiveness;
 use crate::state_machine::Shared;
 use crate::transport::{Transport, with_timeout};
@@ -33,7 +33,7 @@ const INITIAL_QUERY_INTERVAL: Duration = Duration::from_millis(200);
 const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Provides fleet time, the quorum-corrected wall clock, on this server.
-pub(crate) struct Timekeeper<M: Machine> {
+pub(crate) struct Timekeeper<M: ReplicatedState> {
     id: ServerId,
     clock: Arc<dyn Clock>,
     shared: Arc<Shared<M>>,
@@ -44,7 +44,7 @@ pub(crate) struct Timekeeper<M: Machine> {
     reckoning: Mutex<ClockEstimate>,
 }
 
-impl<M: Machine> Timekeeper<M> {
+impl<M: ReplicatedState> Timekeeper<M> {
     /// Creates the timekeeper of server `id`.
     pub(crate) fn new(
         id: ServerId,

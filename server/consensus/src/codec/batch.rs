@@ -6,18 +6,18 @@ use muster_state::Stamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Error, describe_json_error, from_text, to_json};
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::proposal::{Proposal, ProposalHeader, ProposalId};
 use crate::types::{Batch, Part};
 
 /// A command together with its JSON encoding. It is serialized once, when it is proposed, so that
 /// its size is known early.
-pub struct Rendered<M: Machine> {
+pub struct Rendered<M: ReplicatedState> {
     command: M::Command,
     json: String,
 }
 
-impl<M: Machine> Rendered<M> {
+impl<M: ReplicatedState> Rendered<M> {
     /// Serializes the command to JSON, and replaces it with what that JSON decodes to. The proposer
     /// therefore applies the same value as the other servers, and as its own log replay.
     ///
@@ -33,7 +33,7 @@ impl<M: Machine> Rendered<M> {
         Ok(Self { command, json })
     }
 
-    /// Returns whether the command may be delayed for batching. See [`Machine::can_wait`].
+    /// Returns whether the command may be delayed for batching. See [`ReplicatedState::can_wait`].
     #[must_use]
     pub fn can_wait(&self) -> bool {
         M::can_wait(&self.command)
@@ -48,7 +48,7 @@ impl<M: Machine> Rendered<M> {
 
 /// Combines commands into one proposal.
 #[must_use]
-pub fn pack<M: Machine>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<M> {
+pub fn pack<M: ReplicatedState>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<M> {
     let mut json = String::with_capacity(rendered.iter().map(Rendered::bytes).sum());
     for (at, one) in rendered.iter().enumerate() {
         if at > 0 {
@@ -62,7 +62,7 @@ pub fn pack<M: Machine>(id: ProposalId, rendered: Vec<Rendered<M>>) -> Proposal<
 /// Combines proposals into the payload of one log entry. A proposal paired with `Some(term)` may be
 /// applied only in that Raft term.
 #[must_use]
-pub fn batch<M: Machine>(stamp: Stamp, proposals: &[(Option<u64>, Proposal<M>)]) -> Batch<M> {
+pub fn batch<M: ReplicatedState>(stamp: Stamp, proposals: &[(Option<u64>, Proposal<M>)]) -> Batch<M> {
     let bytes: usize = proposals.iter().map(|(_, proposal)| proposal.bytes() + 1).sum();
     let mut json = String::with_capacity(bytes + proposals.len() * 128 + 64);
     json.push_str(&format!("{{\"now_ms\":{},\"commands\":[", stamp.now_ms));
@@ -107,7 +107,7 @@ struct HeaderForm {
 }
 
 impl HeaderForm {
-    fn new<M: Machine>(fence: Option<u64>, proposal: &Proposal<M>) -> Self {
+    fn new<M: ReplicatedState>(fence: Option<u64>, proposal: &Proposal<M>) -> Self {
         let ProposalId { server, generation, sequence, first_pending } = proposal.id;
         Self { server, generation, sequence, first_pending, commands: proposal.commands.len(), fence }
     }
@@ -122,7 +122,7 @@ impl HeaderForm {
 ///
 /// # Errors
 /// Returns [`Error::Form`] if the JSON is malformed or contains an unknown command.
-pub fn parse_batch<M: Machine>(json: &str) -> Result<Batch<M>, Error> {
+pub fn parse_batch<M: ReplicatedState>(json: &str) -> Result<Batch<M>, Error> {
     let what = "a batch of commands";
     let form: BatchForm<M::Command> = from_text(what, json)?;
     let stamp = Stamp { now_ms: form.now_ms };

@@ -5,14 +5,14 @@
 //! ```
 
 use super::{Error, FORMAT, from_json};
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::proposal::{Proposal, ProposalId};
 
 const HEAD_BYTES: usize = 1 + 4 * 8;
 
 /// Encodes a proposal for the wire.
 #[must_use]
-pub fn render_proposal<M: Machine>(proposal: &Proposal<M>) -> Vec<u8> {
+pub fn render_proposal<M: ReplicatedState>(proposal: &Proposal<M>) -> Vec<u8> {
     let ProposalId { server, generation, sequence, first_pending } = proposal.id;
     let mut bytes = Vec::with_capacity(HEAD_BYTES + proposal.bytes());
     bytes.push(FORMAT);
@@ -28,7 +28,7 @@ pub fn render_proposal<M: Machine>(proposal: &Proposal<M>) -> Vec<u8> {
 /// # Errors
 /// Returns an [`Error`] if the bytes are malformed, have an unsupported format, contain no commands
 /// or contain an unknown command.
-pub fn parse_proposal<M: Machine>(bytes: &[u8]) -> Result<Proposal<M>, Error> {
+pub fn parse_proposal<M: ReplicatedState>(bytes: &[u8]) -> Result<Proposal<M>, Error> {
     let what = "a proposal";
     let (head, json) = bytes.split_at_checked(HEAD_BYTES).ok_or_else(|| Error::form(what, "too short"))?;
     if head[0] != FORMAT {

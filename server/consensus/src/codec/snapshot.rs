@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Error, FORMAT, describe_json_error, from_formatted};
 use crate::client_sessions::{ClientSessions, Session};
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 
 const MAGIC: &[u8; 8] = b"MUSTHEAD";
 
@@ -41,7 +41,7 @@ struct SessionForm<R> {
 /// # Errors
 /// Returns [`Error::Form`] if a session's stored reply cannot be serialized or the snapshot's
 /// header is too large.
-pub(crate) fn render_state<M: Machine>(
+pub(crate) fn render_state<M: ReplicatedState>(
     sessions: &ClientSessions<M>,
     left: &BTreeSet<u64>,
     mut machine: Vec<u8>,
@@ -66,7 +66,7 @@ type Parts<'a, M> = (ClientSessions<M>, BTreeSet<u64>, &'a [u8]);
 ///
 /// # Errors
 /// Returns an [`Error`] if the header is missing, truncated, malformed or in an unsupported format.
-pub(crate) fn parse_state<M: Machine>(bytes: &[u8]) -> Result<Parts<'_, M>, Error> {
+pub(crate) fn parse_state<M: ReplicatedState>(bytes: &[u8]) -> Result<Parts<'_, M>, Error> {
     let what = "the header of a snapshot's state";
     let rest = bytes.strip_prefix(MAGIC).ok_or_else(|| Error::form(what, "header is missing"))?;
     let (length, rest) = rest.split_first_chunk::<4>().ok_or_else(|| Error::form(what, "truncated"))?;

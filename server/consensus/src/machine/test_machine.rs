@@ -7,7 +7,7 @@ use muster_state::version::{FIRST, Version};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{Applied, Machine};
+use super::{Applied, ReplicatedState};
 use crate::codec;
 use crate::proposal::{Proposal, ProposalId};
 use crate::types::Batch;
@@ -54,7 +54,7 @@ pub fn mk_batch(now_ms: u64, texts: &[&str]) -> Batch<TestMachine> {
     codec::parse_batch(&format!("{{\"now_ms\":{now_ms},\"commands\":{commands}}}")).unwrap()
 }
 
-impl Machine for TestMachine {
+impl ReplicatedState for TestMachine {
     type Command = Write;
     /// The number of notes, including the new one.
     type Reply = u64;

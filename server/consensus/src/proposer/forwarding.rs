@@ -8,7 +8,7 @@ use openraft::async_runtime::WatchReceiver as _;
 use super::{ProposerState, REJECTED_BACKOFF};
 use crate::batcher::EntrySize;
 use crate::error::{ForwardError, ProposeError};
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::proposal::Forwarded;
 use crate::transport::{TransportError, with_timeout};
 use crate::types::{Peer, ServerId, ServerMetricsReceiver};
@@ -34,7 +34,7 @@ pub(super) enum ForwardOutcome {
     Malformed,
 }
 
-impl<M: Machine> ProposerState<M> {
+impl<M: ReplicatedState> ProposerState<M> {
     /// Sends one proposal to the leader. Returns false if nothing is queued.
     pub(super) fn forward_proposal(&mut self, leader: ServerId, peer: Peer) -> bool {
         let Some(sequence) = self.again.pop_first().or_else(|| self.pack_for_leader()) else { return false };
@@ -90,7 +90,7 @@ impl<M: Machine> ProposerState<M> {
 }
 
 /// Waits until `leader` is no longer the known leader.
-async fn wait_for_leader_change<M: Machine>(group: &mut ServerMetricsReceiver<M>, leader: ServerId) {
+async fn wait_for_leader_change<M: ReplicatedState>(group: &mut ServerMetricsReceiver<M>, leader: ServerId) {
     // Also returns if openraft has stopped.
     let _ = group.wait_until(|group| group.current_leader != Some(leader)).await;
 }

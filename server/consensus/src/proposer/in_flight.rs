@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::ProposerState;
 use crate::error::ForwardError;
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::proposal::Forwarded;
 use crate::types::{ServerId, WriteAnswer};
 
@@ -20,7 +20,7 @@ use crate::types::{ServerId, WriteAnswer};
 pub(super) const ENTRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An entry that was submitted to openraft and is not yet applied.
-pub(super) struct InFlightEntry<M: Machine> {
+pub(super) struct InFlightEntry<M: ReplicatedState> {
     pub(super) answer: oneshot::Receiver<WriteAnswer<M>>,
     pub(super) waiters: Vec<Waiter>,
     pub(super) until: Instant,
@@ -47,7 +47,7 @@ pub(super) enum EntryEnd {
 }
 
 /// Waits for the outcome of the oldest entry in flight. Never returns if there is none.
-pub(super) async fn wait_for_oldest<M: Machine>(entries: &mut VecDeque<InFlightEntry<M>>) -> EntryEnd {
+pub(super) async fn wait_for_oldest<M: ReplicatedState>(entries: &mut VecDeque<InFlightEntry<M>>) -> EntryEnd {
     let Some(InFlightEntry { answer, until, .. }) = entries.front_mut() else {
         return std::future::pending().await;
     };
@@ -60,7 +60,7 @@ pub(super) async fn wait_for_oldest<M: Machine>(entries: &mut VecDeque<InFlightE
     }
 }
 
-impl<M: Machine> ProposerState<M> {
+impl<M: ReplicatedState> ProposerState<M> {
     pub(super) fn entry_ended(&mut self, ended: EntryEnd) {
         let Some(writing) = self.entries.pop_front() else { return };
         if !matches!(ended, EntryEnd::Applied(_)) {

@@ -5,7 +5,7 @@ use tokio::time::Instant;
 
 use super::ProposerState;
 use crate::error::ForwardError;
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::types::{Peer, ServerId};
 
 /// The current leader, as known to this server.
@@ -20,7 +20,7 @@ pub(super) enum KnownLeader {
     Nobody,
 }
 
-impl<M: Machine> ProposerState<M> {
+impl<M: ReplicatedState> ProposerState<M> {
     /// Returns true if no command is outstanding, or if there is no leader to commit commands.
     pub(super) fn is_idle(&self) -> bool {
         let nothing_waits = self.queued.is_empty() && self.parts.local.is_empty() && self.parts.pending.is_empty();

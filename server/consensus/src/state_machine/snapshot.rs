@@ -9,11 +9,11 @@ use tokio::sync::watch;
 
 use super::Current;
 use crate::codec;
-use crate::machine::Machine;
+use crate::machine::ReplicatedState;
 use crate::state_hash::StateHashes;
 use crate::types::{LogId, Snapshot, SnapshotMeta, TypeConfig};
 
-pub(crate) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
+pub(crate) fn restore<M: ReplicatedState>(meta: &SnapshotMeta, state: &[u8]) -> Result<Current<M>, codec::Error> {
     let (sessions, left, machine) = codec::parse_state::<M>(state)?;
     let machine = M::from_snapshot(machine).map_err(|detail| codec::Error::form("a snapshot's state", detail))?;
     let membership = meta.last_membership.clone();
@@ -22,14 +22,14 @@ pub(crate) fn restore<M: Machine>(meta: &SnapshotMeta, state: &[u8]) -> Result<C
 }
 
 /// Encodes and saves one snapshot while the state machine keeps applying entries.
-pub struct SnapshotBuilder<M: Machine> {
+pub struct SnapshotBuilder<M: ReplicatedState> {
     /// A copy of the state, until it is encoded.
     pub(super) current: Option<Box<Current<M>>>,
     pub(super) snapshots: Snapshots,
     pub(super) saved: watch::Sender<Option<u64>>,
 }
 
-impl<M: Machine> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
+impl<M: ReplicatedState> RaftSnapshotBuilder<TypeConfig<M>> for SnapshotBuilder<M> {
     type SnapshotData = Vec<u8>;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {

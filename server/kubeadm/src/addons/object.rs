@@ -1,7 +1,7 @@
 //! Decides when an add-on's object is applied, in which form, and whether it may be deleted.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::addon::ObjectId;
+use muster_model::addon::ObjectId;
 use serde_json::{Value, json};
 
 /// The annotation with a keyed hash of what Muster last applied to an object.

@@ -1,6 +1,6 @@
 //! Supplies the control plane endpoint and the Pod subnet to an add-on, as `${MUSTER_ENDPOINT}` and the like.
 
-use muster_cluster::{ClusterSpec, claim, configuration::endpoint::host};
+use muster_model::{ClusterSpec, claim, configuration::endpoint::host};
 use zeroize::Zeroizing;
 
 use super::Objects;

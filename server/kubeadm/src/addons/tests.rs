@@ -1,7 +1,7 @@
 use std::fmt::Write as _;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use serde_json::json;
 
 use super::{

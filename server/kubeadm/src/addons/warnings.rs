@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ipnet::IpNet;
-use muster_cluster::{ClusterSpec, addon::ObjectId, drift::Addon};
+use muster_model::{ClusterSpec, addon::ObjectId, drift::Addon};
 use serde_json::Value;
 
 use super::{Parsed, image::containers, object::Object};

@@ -4,8 +4,8 @@ mod feature_gates;
 
 pub use feature_gates::removed_gate_error;
 
-use muster_cluster::KubeadmFields;
-pub(crate) use muster_cluster::duration::go_duration;
+use muster_model::KubeadmFields;
+pub(crate) use muster_model::duration::go_duration;
 use serde_json::{Map, Value};
 use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value, json};
 
 use super::document::{Document, finalize_skip_phases, go_duration, set, write};
-use muster_cluster::names;
+use muster_model::names;
 
 use super::extra::check;
 use super::inputs::{InitInputs, InitToken, MAX_INIT_TOKENS, Networking};

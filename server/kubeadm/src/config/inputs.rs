@@ -11,7 +11,7 @@ use crate::group::BootstrapGroup;
 use crate::token::BootstrapToken;
 use crate::token_secret::Usages;
 use crate::version::KubernetesVersion;
-use muster_cluster::{KeyAlgorithm, KubeadmFields};
+use muster_model::{KeyAlgorithm, KubeadmFields};
 
 /// kubeadm's default certificates directory.
 pub const DEFAULT_CERTIFICATES_DIR: &str = "/etc/kubernetes/pki";

@@ -94,7 +94,7 @@ fn control_plane(control_plane: &JoinControlPlane) -> Value {
 
 /// Builds the `nodeRegistration` section of an init or join configuration.
 pub(super) fn node_registration(node: &NodeInputs) -> Result<Value, ConfigError> {
-    if muster_cluster::names::check_subdomain(&node.name).is_err() {
+    if muster_model::names::check_subdomain(&node.name).is_err() {
         return Err(ConfigError::NodeName(node.name.clone()));
     }
     let mut tree = Map::new();

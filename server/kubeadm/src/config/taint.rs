@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use muster_cluster::names;
+use muster_model::names;
 
 use super::inputs::Taint;
 

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use muster_cluster::{ClusterSpec, KubeadmFields, names::check_label};
+use muster_model::{ClusterSpec, KubeadmFields, names::check_label};
 use serde_json::Value;
 
 use super::{Findings, Severity};

@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::{ClusterSpec, KubeadmFields, labelling::kubelet_may_set};
+use muster_model::{ClusterSpec, KubeadmFields, labelling::kubelet_may_set};
 use serde_json::Value;
 
 use super::{Findings, Severity, networks::Networks};

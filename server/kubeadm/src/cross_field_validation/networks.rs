@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 
 use super::{Findings, Severity};
 use crate::{

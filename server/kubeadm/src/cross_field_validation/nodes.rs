@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use ipnet::IpNet;
-use muster_cluster::{ClusterSpec, NamedNode, NodeName, Pool, Role, names};
+use muster_model::{ClusterSpec, NamedNode, NodeName, Pool, Role, names};
 
 use super::{
     Findings, Severity,

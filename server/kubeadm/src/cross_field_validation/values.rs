@@ -1,7 +1,7 @@
 //! Validates component settings that kubeadm does not check, but that would make the component fail
 //! or misbehave.
 
-use muster_cluster::KubeadmFields;
+use muster_model::KubeadmFields;
 use serde_json::Value;
 
 use super::Findings;

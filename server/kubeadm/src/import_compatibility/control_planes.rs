@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ipnet::IpNet;
-use muster_cluster::{KubeadmFields, claim::word};
+use muster_model::{KubeadmFields, claim::word};
 use serde_json::Value;
 
 use super::local_changes::{kubeadm_value, matches_pattern, pod_flags};

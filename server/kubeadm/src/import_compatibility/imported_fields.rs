@@ -3,8 +3,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use muster_cluster::NAMED_NODES_MAX;
-use muster_cluster::{ClusterSpec, KubeadmFields, NamedNode, NodeName, claim::word};
+use muster_model::NAMED_NODES_MAX;
+use muster_model::{ClusterSpec, KubeadmFields, NamedNode, NodeName, claim::word};
 use serde_json::{Value, json};
 
 use super::{Survey, control_planes::flags_of};

@@ -3,7 +3,7 @@
 //! be fixed after the import.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::{KubeadmFields, claim::word};
+use muster_model::{KubeadmFields, claim::word};
 use serde_json::Value;
 
 use super::{Lookup, Survey, control_planes::flags_of};

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{ClusterSpec, KubeadmFields, claim::word};
+use muster_model::{ClusterSpec, KubeadmFields, claim::word};
 use serde_json::{Value, json};
 
 use super::{

@@ -1,7 +1,7 @@
 //! Tests with clusters created by other installers, and clusters that have drifted from their
 //! ConfigMaps.
 
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use serde_json::json;
 
 use super::*;
@@ -189,7 +189,7 @@ fn import_copies_non_default_settings_and_warns_about_those_that_it_leaves_out()
         "proxy": { "mode": "ipvs", "conntrack": { "maxPerCore": 0 } },
     });
     assert_eq!(serde_json::to_value(&spec.kubeadm).unwrap(), expected);
-    assert_eq!(spec.key_algorithm, Some(muster_cluster::KeyAlgorithm::EcdsaP256));
+    assert_eq!(spec.key_algorithm, Some(muster_model::KeyAlgorithm::EcdsaP256));
     let notes = notes.join("\n");
     assert!(notes.contains("kubelet.address") && notes.contains("oidc-client-secret"), "{notes}");
     assert!(!notes.contains("canary"), "{notes}");

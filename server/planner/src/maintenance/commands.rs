@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     enums::OsUpdates,
     job::{JobArgument, UndrainedReboot},
     maintenance::upgrade::Target,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{
+use muster_model::{
     JobKinds,
     release::{EtcdVerdict, VersionNumbers},
 };

@@ -1,6 +1,6 @@
 //! Decides when the leader polls a cluster, and which Nodes each node sync covers.
 
-use muster_cluster::maintenance::{
+use muster_model::maintenance::{
     drain::{Drain, DrainedNode},
     gates::NodeCheck,
 };

@@ -1,6 +1,6 @@
 //! Declares the jobs that Muster schedules by itself, and when each is due.
 
-use muster_cluster::certificates::CertificateKind;
+use muster_model::certificates::CertificateKind;
 use muster_state::{
     State,
     record::{Cluster, Job, JobKind, JobState, Node},

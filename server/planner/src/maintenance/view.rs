@@ -1,7 +1,7 @@
 //! The planner's input and output types. Machines are identified by their index in
 //! [`View::nodes`], and pools by their index in [`View::pools`].
 
-use muster_cluster::JobKinds;
+use muster_model::JobKinds;
 use muster_state::{
     Message,
     command::RemovalStep,

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::io::{self, Read, Write};
 
-use muster_primitives::Digest;
+use muster_bytes::Digest;
 use muster_trust::snapshot::{TAR_END_BYTES, tar_header, tar_padding};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;

@@ -6,7 +6,7 @@ use std::io::{self, BufReader, Read, Seek, SeekFrom, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use age::stream::StreamReader;
-use muster_primitives::Digest;
+use muster_bytes::Digest;
 use muster_trust::{Pin, snapshot::TAR_END_BYTES};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;

@@ -1,7 +1,7 @@
 //! The manifest of a backup and its signature.
 
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_ASN1, UnparsedPublicKey};
-use muster_primitives::Digest;
+use muster_bytes::Digest;
 use muster_trust::Pin;
 use rcgen::{KeyPair, SigningKey as _};
 use rustls_pki_types::{PrivatePkcs8KeyDer, SubjectPublicKeyInfoDer, pem::PemObject as _};

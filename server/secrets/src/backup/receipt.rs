@@ -1,6 +1,6 @@
 //! Receipts: signed statements that identify a stored backup without its key.
 
-use muster_primitives::Digest;
+use muster_bytes::Digest;
 use muster_trust::Pin;
 use serde::{Deserialize, Serialize};
 

@@ -2,7 +2,7 @@ use std::io::{Cursor, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use muster_primitives::Digest;
+use muster_bytes::Digest;
 use sha2::{Digest as _, Sha256};
 
 use super::archive::tar_entries;

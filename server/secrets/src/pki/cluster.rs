@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::KeyAlgorithm;
+use muster_model::KeyAlgorithm;
 use muster_trust::Pin;
 use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose, PublicKeyData, RsaKeySize, SanType};
 use rustls_pki_types::pem::PemObject;

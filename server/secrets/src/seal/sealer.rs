@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use muster_primitives::Sealed;
-use muster_primitives::planted::{Bug, is_planted};
+use muster_bytes::Sealed;
+use muster_planted_bugs::{Bug, is_planted};
 use zeroize::Zeroizing;
 
 use super::aead::{self, AssociatedData, OVERHEAD_BYTES};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{ClusterSpec, artifact::ArtifactKind, claim, enums::SoftwareSource};
 use muster_kubeadm::addons::Objects;
+use muster_model::{ClusterSpec, artifact::ArtifactKind, claim, enums::SoftwareSource};
 use muster_state::{
     command::CheckImages,
     limits,

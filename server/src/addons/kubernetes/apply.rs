@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use muster_cluster::addon::ObjectId;
 use muster_kubeadm::addons::object::{Object, Stage, is_deletable};
+use muster_model::addon::ObjectId;
 use muster_state::record::{Addon, Cluster};
 use tokio::time::{Instant, sleep};
 

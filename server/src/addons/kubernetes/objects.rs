@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use http::Method;
 use kube::Client;
-use muster_cluster::{addon::ObjectId, claim::clip_to};
 use muster_kubeadm::addons::object::{self, APPLIED, Object};
+use muster_model::{addon::ObjectId, claim::clip_to};
 use serde_json::{Value, json};
 
 use crate::kubernetes::{

@@ -1,7 +1,7 @@
 //! Finds out what applying an add-on would do to each object, with dry runs.
 
-use muster_cluster::{addon::ObjectId, enums::AddonMode};
 use muster_kubeadm::addons::object::{Action, Object, is_deletable, is_deletable_kind};
+use muster_model::{addon::ObjectId, enums::AddonMode};
 use muster_state::record::{Addon, Cluster};
 use serde_json::Value;
 

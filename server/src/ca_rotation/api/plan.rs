@@ -1,6 +1,6 @@
 //! Describes the next passes of a rotation, what blocks them, and what they cannot renew.
 
-use muster_cluster::{ca_rotation::SigningKey, claim};
+use muster_model::{ca_rotation::SigningKey, claim};
 use muster_proto::admin::v1::{CaRotationPlan, RolloutPlan, rollout_plan::Step};
 use muster_state::{State, ca_rotation::record::RotationPass, record::Cluster};
 

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use http::Method;
 use jiff::Timestamp;
 use kube::Client;
-use muster_cluster::claim::word;
+use muster_model::claim::word;
 use serde_json::{Value, json};
 
 use crate::kubernetes::{

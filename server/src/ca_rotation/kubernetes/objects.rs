@@ -3,8 +3,8 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use http::Method;
 use kube::{Client, ResourceExt as _, core::PartialObjectMeta};
-use muster_cluster::{ca_rotation::SigningKey, drift::APPROVES_RENEWALS};
 use muster_kubeadm::token_secret::object_name;
+use muster_model::{ca_rotation::SigningKey, drift::APPROVES_RENEWALS};
 use muster_state::{ca_rotation::record::RotationPass, csr::CLIENT_SIGNER, record::Cluster};
 use serde_json::{Value, json};
 

@@ -10,7 +10,7 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time},
 };
 use kube::{Client, ResourceExt as _};
-use muster_cluster::{claim::word, maintenance::drain::DrainOptions};
+use muster_model::{claim::word, maintenance::drain::DrainOptions};
 use muster_state::record::Cluster;
 use tokio::time::sleep;
 
@@ -243,7 +243,7 @@ impl Outdated {
         if left == 0 {
             return Ok(());
         }
-        let (mut step, mut obstacle) = (Step::new(client, self), None);
+        let (mut step, mut obstacle) = (WorkloadPass::new(client, self), None);
         for workload in self.workloads.values() {
             obstacle = Box::pin(step.advance(workload)).await?.or(obstacle);
             if step.evictions == EVICTIONS_MAX {
@@ -291,7 +291,7 @@ impl Candidate {
 }
 
 /// One pass over the workloads. Its methods return the obstacle that holds a workload, if there is one.
-struct Step<'a> {
+struct WorkloadPass<'a> {
     client: &'a Client,
     found: &'a Outdated,
     evictions: usize,
@@ -304,7 +304,7 @@ struct Step<'a> {
     awaited_rollout: Option<&'a ReplicaSet>,
 }
 
-impl<'a> Step<'a> {
+impl<'a> WorkloadPass<'a> {
     fn new(client: &'a Client, found: &'a Outdated) -> Self {
         let sets = found.workloads.values().filter_map(|workload| workload.replica_set.as_ref());
         let restarting = Vec::from_iter(sets.filter(|set| set.is_restarting()));

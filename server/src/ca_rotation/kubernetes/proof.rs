@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::Method;
-use muster_cluster::ca_rotation::SigningKey;
+use muster_model::ca_rotation::SigningKey;
 use muster_state::{
     ca_rotation::record::RotationPass,
     record::{Cluster, LinkCondition, Node},

@@ -6,8 +6,8 @@ mod rollout;
 mod running_cluster_check;
 mod virtual_ip;
 
-use muster_cluster::{configuration::files::STORED_SOURCE, release::Release};
 use muster_kubeadm::{import_compatibility, subnets};
+use muster_model::{configuration::files::STORED_SOURCE, release::Release};
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
     ClusterId, NodeTokens, Refusal, Request, State,

@@ -4,7 +4,7 @@
 //! Condition messages contain dates, never ages. A watch resends a cluster whenever its rendered
 //! form changes, and an age would change constantly.
 
-use muster_cluster::condition::{
+use muster_model::condition::{
     ClusterCondition,
     ConditionStatus::{False, NotApplicable, True, Unknown},
     NodeCondition,
@@ -69,7 +69,7 @@ pub fn of_node(state: &State, node: &Node, generation: u64) -> Vec<Wire> {
     let object = node.api.as_ref().and_then(|seen| seen.node.as_ref());
     let one = |(kind, mut condition): (NodeCondition, Condition)| {
         if let Some(object) = object.filter(|_| kind == NodeCondition::NodeReady && condition.status == True) {
-            condition.message = format!("kubelet {}", muster_cluster::claim::word(&object.kubelet_version));
+            condition.message = format!("kubelet {}", muster_model::claim::word(&object.kubelet_version));
         }
         render(kind.into(), condition)
     };

@@ -12,8 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_cluster::artifact::is_sha256;
 use muster_common::files;
+use muster_model::artifact::is_sha256;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

@@ -156,7 +156,7 @@ impl World {
             facts,
             preflight,
             simulated: true,
-            job_kinds: muster_cluster::JobKinds::EVERY,
+            job_kinds: muster_model::JobKinds::EVERY,
             stream: None,
             key: None,
             instance: 0,
@@ -400,7 +400,7 @@ fn no_work_is_planned_for_nodes_whose_identity_is_unverified_after_a_restore() {
 fn node_gets_no_lock_token_or_step_until_its_software_is_installed() {
     let mut world = World::new("v1.36.2", 1, 1);
     let pools = &mut world.state.clusters.get_mut(&world.cluster).expect("a cluster").spec.pools;
-    pools.iter_mut().for_each(|pool| pool.install.software = Some(muster_cluster::enums::SoftwareSource::Packages));
+    pools.iter_mut().for_each(|pool| pool.install.software = Some(muster_model::enums::SoftwareSource::Packages));
     world.run(5);
     let install = |world: &mut World, name: &str| {
         let node = world.node(name);

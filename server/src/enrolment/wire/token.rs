@@ -1,7 +1,7 @@
 //! Parses token requests and renders tokens. Rendered tokens contain only the public part, never
 //! the secret or its hash.
 
-use muster_cluster::{Selector, check::Faults};
+use muster_model::{Selector, check::Faults};
 use muster_proto::admin::v1::{
     ApplyClusterRequest, CreateServerTokenRequest, CreateTokenRequest, Token as Wire, token::State as TokenState,
 };

@@ -1,12 +1,12 @@
 //! Computes the verdict on the fleet's health.
 
+use muster_health::FleetView;
 use muster_proto::admin::v1::{Cluster, Node, Status, Verdict};
 use muster_state::{
     ClusterId,
     configuration::Digests,
     record::{UserRole, UserScope},
 };
-use muster_verdict::FleetView;
 use tokio::task::coop::consume_budget;
 
 use crate::context::Server;
@@ -30,7 +30,7 @@ pub(crate) async fn evaluate(server: &Server, status: &Status, (role, scope): (U
         consume_budget().await;
         clusters.extend(store.read(|state| Some(clusters::wire::for_verdict(state, state.clusters.get(&id)?, now_ms))));
     }
-    muster_verdict::evaluate(&FleetView {
+    muster_health::evaluate(&FleetView {
         nodes: nodes.iter().collect(),
         clusters: clusters.iter().collect(),
         status: Some(status),

@@ -1,7 +1,7 @@
 //! Grants the `etcd-join` lock, which lets one node at a time join etcd. If the holder's join
 //! fails, etcd's members are listed again before the lock is granted to another node.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use muster_state::{
     command::{DropEtcdLearner, GrantLock},
     etcd::{left_behind, reuses_abandoned_address},

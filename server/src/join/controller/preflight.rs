@@ -1,6 +1,6 @@
 //! Evaluates new preflight reports.
 
-use muster_cluster::{
+use muster_model::{
     facts::{CLUSTER_MEMBER, MEMBER_MISMATCH, Preflight},
     requirements::NOT_CHECKED,
 };

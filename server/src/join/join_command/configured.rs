@@ -5,12 +5,12 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use muster_cluster::{KubeadmFields, configuration::LocalSettings};
 use muster_kubeadm::{
     config::{DEFAULT_CERTIFICATES_DIR, Discovery as Found, JoinControlPlane, JoinInputs, Taints, render_join_command},
     pin::pins_of_pem,
     version::KubernetesVersion,
 };
+use muster_model::{KubeadmFields, configuration::LocalSettings};
 use muster_secrets::seal::SecretText;
 use muster_state::record::{BootstrapToken, Cluster, Role};
 

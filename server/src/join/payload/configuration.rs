@@ -1,7 +1,7 @@
 //! Builds the files that give a node one generation (version) of its cluster's configuration.
 
 use anyhow::Context as _;
-use muster_cluster::{
+use muster_model::{
     configuration::{APPLIED_PATH, CHANGE_PATH, ConfigurationChange},
     maintenance::upgrade::Target,
 };
@@ -66,7 +66,7 @@ pub(super) fn render(server: &Server, records: &Records, target: &Target) -> any
 
 #[cfg(test)]
 mod tests {
-    use muster_cluster::JobArgument;
+    use muster_model::JobArgument;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! Builds the payload of the jobs that apply host settings.
 
 use anyhow::Context as _;
-use muster_cluster::host::{HOST_PATH, HostConfiguration, SourceKind, is_host};
+use muster_model::host::{HOST_PATH, HostConfiguration, SourceKind, is_host};
 use muster_state::{
     State,
     record::{Node, ServerStatus},

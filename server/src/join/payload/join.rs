@@ -2,7 +2,6 @@
 //! control-plane nodes, the cluster's certificates and keys.
 
 use anyhow::anyhow;
-use muster_cluster::job::RESUME_CONFIG;
 use muster_kubeadm::{
     config::{DEFAULT_CERTIFICATES_DIR, Discovery, JoinControlPlane, JoinInputs, render_join},
     discovery,
@@ -10,6 +9,7 @@ use muster_kubeadm::{
     pin::pins_of_pem,
     token::BootstrapToken,
 };
+use muster_model::job::RESUME_CONFIG;
 use muster_state::record::{self, CaCertificate, Certificates, JobKind, Pool, Role};
 use zeroize::Zeroizing;
 

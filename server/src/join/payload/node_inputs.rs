@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::{ClusterSpec, Labelling, ProviderId, labelling::kubelet_may_set};
 use muster_kubeadm::{
     config::{LocalApi, NodeInputs, Taint, Taints, api_port, has_cloud_provider},
     node_addresses::{AddressSelector, Family},
     subnets,
 };
+use muster_model::{ClusterSpec, Labelling, ProviderId, labelling::kubelet_may_set};
 use muster_state::{
     NodeName,
     record::{NamedNode, Node, Pool, Role},

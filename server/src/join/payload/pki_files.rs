@@ -1,10 +1,10 @@
 //! Builds the files of a control plane's PKI directory.
 
-use muster_cluster::ca_rotation::{PkiUpdate, REVISIONS_PATH, SigningKey, UPDATE_PATH};
 use muster_kubeadm::{
     certs_secret::EtcdTopology,
     config::{DEFAULT_CERTIFICATES_DIR, etcd_topology},
 };
+use muster_model::ca_rotation::{PkiUpdate, REVISIONS_PATH, SigningKey, UPDATE_PATH};
 use muster_secrets::pki::file;
 use muster_state::{
     ca_rotation::record::RotationPass,

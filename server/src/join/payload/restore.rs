@@ -1,9 +1,9 @@
 //! Builds the files that a control-plane node needs when it is restored from an etcd snapshot or
 //! adopted.
 
-use muster_cluster::configuration::config_map::ConfigMapChange;
 use muster_kubeadm::config::{InitInputs, render_init};
 use muster_kubeadm::version::KubernetesVersion;
+use muster_model::configuration::config_map::ConfigMapChange;
 use muster_state::record::{Cluster, Role, Snapshot};
 use zeroize::Zeroizing;
 

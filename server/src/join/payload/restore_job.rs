@@ -4,11 +4,11 @@
 //! cluster's configuration, keys and managed files only where the snapshot lacks them.
 
 use anyhow::Context as _;
-use muster_cluster::configuration::{APPLIED_PATH, config_map::ConfigMapChange};
 use muster_kubeadm::{
     config::{InitInputs, render_init},
     version::KubernetesVersion,
 };
+use muster_model::configuration::{APPLIED_PATH, config_map::ConfigMapChange};
 use zeroize::Zeroizing;
 
 use super::{File, NodeSettings, Payload, Records, configuration, init, pki_files};

@@ -1,6 +1,6 @@
 //! Parses agents' job reports and limits their log output.
 
-use muster_cluster::maintenance::patch::{Package, PatchResult};
+use muster_model::maintenance::patch::{Package, PatchResult};
 use muster_proto::join::v1::{
     EtcdMembers, Failure, NodeObservation, Outcome, PatchResult as WirePatch, Report as Wire,
 };

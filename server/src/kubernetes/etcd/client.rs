@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
 use http::Uri;
-use muster_cluster::etcd::{EtcdReport, MemberReport};
+use muster_model::etcd::{EtcdReport, MemberReport};
 use muster_proto::{
     Connector,
     etcd::{
@@ -281,7 +281,7 @@ fn destination(member: &Member, seeds: &[Destination]) -> Option<Destination> {
     let planes = || seeds.iter().filter(|seed| !seed.node_name.is_empty());
     let plane = planes().find(|seed| seed.node_name == member.name);
     let plane = plane.or_else(|| planes().find(|seed| seed.direct.iter().any(|it| direct.contains(it))));
-    let node_name = plane.map_or_else(|| muster_cluster::claim::word(&member.name), |it| it.node_name.clone());
+    let node_name = plane.map_or_else(|| muster_model::claim::word(&member.name), |it| it.node_name.clone());
     (!member.client_ur_ls.is_empty()).then(|| Destination {
         node_name,
         direct,
@@ -312,7 +312,7 @@ fn classify_removal_error(status: &Status) -> Result<(), EtcdError> {
 /// Checks whether this etcd version supports linearizable member lists. Before 3.5, a member
 /// returns only its local view, which may be stale.
 fn has_linearizable_member_list(version: &str) -> bool {
-    muster_cluster::release::parse_version(version).is_some_and(|version| (version.major, version.minor) >= (3, 5))
+    muster_model::release::parse_version(version).is_some_and(|version| (version.major, version.minor) >= (3, 5))
 }
 
 /// Parses the host and port of a member's HTTPS URL.

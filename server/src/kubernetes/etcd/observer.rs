@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_cluster::etcd::{EtcdReport, MemberReport};
+use muster_model::etcd::{EtcdReport, MemberReport};
 use muster_proto::join::v1::TunnelTarget;
 use muster_state::{
     ClusterId, State, limits,

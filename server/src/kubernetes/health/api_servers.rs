@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, time::Instant};
 
 use futures_util::future::join_all;
 use kube::Client;
-use muster_cluster::{
+use muster_kubeadm::config::api_port;
+use muster_model::{
     claim::word,
     condition::{
         CRASH_LOOPING,
@@ -12,7 +13,6 @@ use muster_cluster::{
         ConditionStatus::{False, NotApplicable, True, Unknown},
     },
 };
-use muster_kubeadm::config::api_port;
 use muster_proto::join::v1::TunnelTarget;
 use muster_state::{
     State, limits,

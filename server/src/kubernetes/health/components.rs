@@ -9,7 +9,7 @@ use std::{
 
 use k8s_openapi::api::{coordination::v1 as coordination, core::v1::Pod, discovery::v1::EndpointSlice};
 use kube::{Client, ResourceExt as _};
-use muster_cluster::{
+use muster_model::{
     claim::{clip_to, word},
     condition::{
         ClusterCondition::{

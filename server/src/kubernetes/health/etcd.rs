@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{
+use muster_model::{
     claim::word,
     condition::{
         CRASH_LOOPING,

@@ -1,6 +1,6 @@
 //! Tests the health probes against the fake API server.
 
-use muster_cluster::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
+use muster_model::condition::ClusterCondition::{self, ApiServersReady, EndpointReady, SchedulerReady};
 use muster_state::{Reason, command::RecordApiAccess, record::LinkCondition, testing::CLUSTER};
 use strum::VariantArray as _;
 

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use muster_cluster::condition::ClusterCondition;
 use muster_kubeadm::certificate_key::CertificateKey;
+use muster_model::condition::ClusterCondition;
 use muster_secrets::pki::{ClusterPki, KeyAlgorithm, kubeconfig::Kubeconfig};
 use muster_state::testing::{CLUSTER, key_of, mk_approval, mk_enrol, mk_hello, mk_spec};
 use muster_state::{

@@ -1,10 +1,10 @@
 //! Tests node syncs and settings reconciliation against the fake API server.
 
-use muster_cluster::maintenance::{
+use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
+use muster_model::maintenance::{
     drain::{CORDONED_BY, Drain, DrainOptions, Drained, DrainedNode},
     gates::{Lease, NodeCheck},
 };
-use muster_kubeadm::rbac::KUBEADM_APPROVAL_BINDINGS;
 use muster_state::{
     command::{RecordHello, UpdateCluster},
     facts::{Facts, Preflight},

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::StreamExt as _;
-use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_model::etcd::{EtcdReport, MemberReport, MemberStatus};
 use muster_proto::{
     join::v1::TunnelTarget,
     tunnel::{self, Tunnel},

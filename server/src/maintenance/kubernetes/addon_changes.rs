@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, core::PartialObjectMeta};
-use muster_cluster::{
+use muster_kubeadm::addons::object::APPLIED;
+use muster_model::{
     addon::{KUBEADM_OBJECTS, ObjectId},
     claim::word,
     maintenance::upgrade::AddonChange,
 };
-use muster_kubeadm::addons::object::APPLIED;
 use serde_json::Value;
 
 use super::publish::MARKER;

@@ -7,7 +7,7 @@ use kube::{
     Client, ResourceExt as _,
     core::{Selector, SelectorExt as _},
 };
-use muster_cluster::{
+use muster_model::{
     claim::{CLAIM_MAX, clip_to},
     maintenance::drain::{BLOCKING_PODS_MAX, BlockingPod, Obstacle},
 };

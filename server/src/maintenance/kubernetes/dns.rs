@@ -5,7 +5,7 @@
 
 use k8s_openapi::api::core::v1::Pod;
 use kube::Client;
-use muster_cluster::maintenance::drain::DrainOptions;
+use muster_model::maintenance::drain::DrainOptions;
 
 use super::{
     drain::{evict, pods::BlockReason},

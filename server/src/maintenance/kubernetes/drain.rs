@@ -11,7 +11,7 @@ use futures_util::future::try_join_all;
 use http::Method;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::Client;
-use muster_cluster::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, NAMES_MAX, PodsLeft};
+use muster_model::maintenance::drain::{Drain, DrainOptions, Drained, DrainedNode, NAMES_MAX, PodsLeft};
 use serde_json::json;
 use tokio::{sync::Mutex, time::Instant};
 

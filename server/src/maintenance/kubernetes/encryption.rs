@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use muster_cluster::{
+use muster_model::{
     claim::{CLAIM_MAX, clip_to, word},
     configuration::{
         config_map::flags,

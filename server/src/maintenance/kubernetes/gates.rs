@@ -15,7 +15,7 @@ use k8s_openapi::{
     },
 };
 use kube::{Client, ResourceExt as _, core::SelectorExt as _};
-use muster_cluster::{
+use muster_model::{
     addon::ObjectId,
     claim::word,
     maintenance::gates::{AddonProblem, DaemonPod, NodeCheck, PodSelector},

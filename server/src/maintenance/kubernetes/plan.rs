@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::configuration::encryption::Key;
+use muster_model::configuration::encryption::Key;
 use muster_state::{
     ClusterId,
     command::{KeyCheck, RecordAutomaticPlan, StartRollout},

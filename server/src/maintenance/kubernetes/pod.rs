@@ -7,8 +7,8 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::{LabelSelector, OwnerReference},
 };
 use kube::{ResourceExt as _, core::Selector};
-use muster_cluster::claim::clip_to;
-use muster_cluster::maintenance::gates::DaemonPod;
+use muster_model::claim::clip_to;
+use muster_model::maintenance::gates::DaemonPod;
 use muster_state::limits::CLAIM_MAX;
 
 use crate::kubernetes::http_calls::{or_empty, percent_encode, since_epoch};
@@ -107,7 +107,7 @@ pub(super) fn failure(pod: &Pod) -> Option<&str> {
 pub(super) fn of_daemon_set(pod: &Pod) -> Option<DaemonPod> {
     let owner = controller(pod).filter(|owner| owner.kind == "DaemonSet" && owner.api_version == "apps/v1")?;
     // The API server does not validate an owner's name, which becomes part of a request path.
-    let is_valid = muster_cluster::NodeName::parse(owner.name.as_str()).is_ok();
+    let is_valid = muster_model::NodeName::parse(owner.name.as_str()).is_ok();
     is_valid.then(|| DaemonPod {
         daemon_set: format!("{}/{}", or_empty(&pod.metadata.namespace), owner.name),
         container: clip_to(container_statuses(pod).first().map_or("", |it| or_empty(&it.container_id)), CLAIM_MAX),

@@ -15,9 +15,9 @@ use k8s_openapi::{
     apimachinery::pkg::apis::meta::v1::APIGroup,
 };
 use kube::{Client, core::PartialObjectMeta};
-use muster_cluster::claim::{clip_to, word};
-use muster_cluster::maintenance::drain::NAMES_MAX;
-use muster_cluster::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Inspection, Kubelets, Webhook};
+use muster_model::claim::{clip_to, word};
+use muster_model::maintenance::drain::NAMES_MAX;
+use muster_model::maintenance::upgrade::{DeprecatedApi, EtcdStatus, Inspection, Kubelets, Webhook};
 use muster_state::{ClusterId, command::RecordInspection, record::Cluster};
 
 use super::{addon_changes, blocking_pods};
@@ -91,7 +91,7 @@ pub async fn check_upgrade(server: &Server, id: &ClusterId) -> Result<(), String
 /// maintenance steps.
 pub(crate) async fn inspect(api: &Client, etcd: &mut Observer<'_>) -> Result<Inspection, LinkError> {
     let members = Box::pin(etcd.members_with_quorum()).await?.into_iter().take(ENTRIES_MAX);
-    let version = |status: muster_cluster::etcd::MemberStatus| word(&status.version);
+    let version = |status: muster_model::etcd::MemberStatus| word(&status.version);
     let etcd = members.map(|it| EtcdStatus {
         name: word(&it.name),
         version: it.status.map(version).unwrap_or_default(),
@@ -191,7 +191,7 @@ async fn webhooks(api: &Client) -> Result<Vec<Webhook>, LinkError> {
     let mut add = |name: String, failure_policy: Option<String>, config: WebhookClientConfig| {
         let service = config.service.map(|it| [it.namespace, it.name]).unwrap_or_default();
         // The API server does not validate these names.
-        let is_valid = service.iter().all(|word| muster_cluster::NodeName::parse(word).is_ok());
+        let is_valid = service.iter().all(|word| muster_model::NodeName::parse(word).is_ok());
         if is_valid && or_empty(&failure_policy) != "Ignore" {
             by_service.entry(service).or_default().insert(clip_to(&name, 253));
         }

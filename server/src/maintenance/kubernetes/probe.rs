@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 use http::Method;
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::Client;
-use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
+use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, ProbeStatus};
 use muster_state::{ClusterId, NodeId, command::RecordProbe, maintenance::probe::ProbePod, operation::Kind};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};

@@ -14,7 +14,7 @@ use k8s_openapi::api::{
     core::v1::{self, ContainerStatus, Pod},
 };
 use kube::{Client, ResourceExt as _};
-use muster_cluster::{
+use muster_model::{
     claim,
     configuration::{
         Settings,
@@ -142,7 +142,7 @@ impl ConfigMap {
         get(client, &self.path()).await
     }
 
-    fn document(&self, object: &v1::ConfigMap) -> Result<muster_cluster::document::Document, muster_cluster::Fault> {
+    fn document(&self, object: &v1::ConfigMap) -> Result<muster_model::document::Document, muster_model::Fault> {
         muster_kubeadm::live_document::parse(self.key, entry(object, self.key).unwrap_or_default())
     }
 

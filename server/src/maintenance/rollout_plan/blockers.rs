@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_kubeadm::version::NEWEST_MINOR;
+use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
+use muster_model::{
     claim,
     condition::{ClusterCondition, ConditionStatus},
     maintenance::upgrade::Inspection,
     release::{EtcdVerdict, Release, VersionNumbers},
 };
-use muster_kubeadm::version::NEWEST_MINOR;
-use muster_kubeadm::{cluster_spec, cross_field_validation, version::KubernetesVersion};
 use muster_state::{Blocker, disruption::Rule, limits, maintenance::MAINTENANCE_JOB_KINDS, record::Node};
 
 use super::{Inputs, configuration, format_names, version_of};

@@ -1,7 +1,7 @@
 //! Plans the steps of a rollout that change the cluster's configuration, and finds the manual
 //! changes (drift) that a rollout would discard.
 
-use muster_cluster::configuration::{
+use muster_model::configuration::{
     CONTROL_PLANE_FIELDS, Settings,
     difference::{Component, Difference, Kind, keep_lines},
 };
@@ -77,7 +77,7 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
             steps.push(("take an etcd snapshot".to_owned(), SNAPSHOT_S));
         }
         let endpoint = &inputs.cluster.configuration.desired().settings.endpoint;
-        let host = muster_cluster::configuration::endpoint::host(endpoint);
+        let host = muster_model::configuration::endpoint::host(endpoint);
         let first = changes_endpoint(inputs).then(|| format!("add {host} to the API server's certificate, and "));
         let first = first.unwrap_or_default();
         steps.push((format!("{first}restart the changed static Pods, one control plane at a time: {names}"), planes_s));
@@ -86,7 +86,7 @@ pub(super) fn steps(inputs: &Inputs<'_>) -> Vec<(String, String, u32)> {
     if let Some(names) = format_names(kubelets().map(Node::label)) {
         let waves = inputs.cluster.spec.pools.iter().map(|pool| {
             let affected = count(inputs.of_pool(pool).filter(|node| inputs.configures(node).kubelet).count());
-            let is_worker = pool.role == muster_cluster::Role::Worker;
+            let is_worker = pool.role == muster_model::Role::Worker;
             let budget = if is_worker { pool.budget(count(inputs.of_pool(pool).count())) } else { 1 };
             affected.checked_sub(1).map_or(0, |others| 1 + others.div_ceil(budget))
         });
@@ -252,7 +252,7 @@ fn config_map_edits<'a>(inputs: &Inputs<'a>) -> Vec<&'a Difference> {
 /// Kubernetes `version` has removed. The cluster file's own gates are validated with the rest of
 /// the file.
 pub(super) fn removed_gates(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
-    let Some(minor) = muster_cluster::release::minor(version) else { return Vec::new() };
+    let Some(minor) = muster_model::release::minor(version) else { return Vec::new() };
     let drift =
         inputs.cluster.configuration.config_map_drift.iter().filter(|_| !inputs.request.options.overwrite_drift);
     let gates = drift.filter(|it| it.kind == Kind::Flag && it.name.ends_with("feature-gates"));
@@ -260,7 +260,7 @@ pub(super) fn removed_gates(inputs: &Inputs<'_>, version: &str) -> Vec<String> {
         gates.filter_map(|it| it.value.as_deref()).flat_map(|list| list.split(',')).filter_map(|it| it.split_once('='));
     let blocker = |(name, _): (&str, &str)| {
         let why = muster_kubeadm::config::removed_gate_error(name.trim(), minor)?;
-        Some(format!("ConfigMap kubeadm-config sets the feature gate {}: {why}", muster_cluster::claim::word(name)))
+        Some(format!("ConfigMap kubeadm-config sets the feature gate {}: {why}", muster_model::claim::word(name)))
     };
     names.filter_map(blocker).collect()
 }

@@ -1,6 +1,6 @@
 //! Tests of the blockers and warnings of a rollout plan.
 
-use muster_cluster::{
+use muster_model::{
     ClusterSpec,
     condition::{ClusterCondition, ConditionStatus},
     configuration::{

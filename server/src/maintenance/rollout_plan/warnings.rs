@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::{
+use muster_kubeadm::version::KubernetesVersion;
+use muster_model::{
     claim,
     enums::SoftwareSource,
     maintenance::{
@@ -11,7 +12,6 @@ use muster_cluster::{
     },
     release::{EtcdVerdict, VersionNumbers},
 };
-use muster_kubeadm::version::KubernetesVersion;
 use muster_state::record::Node;
 
 use super::{Inputs, configuration, count, format_names};

@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use super::*;
 use world::World;
 
-fn voters(ids: impl IntoIterator<Item = u64>) -> Step {
-    Step::ChangeVoters(ids.into_iter().collect())
+fn voters(ids: impl IntoIterator<Item = u64>) -> MembershipStep {
+    MembershipStep::ChangeVoters(ids.into_iter().collect())
 }
 
 fn remove(server: u64, force: bool) -> RemoveServer {
@@ -29,13 +29,13 @@ fn approved_server_is_added_as_learner() {
     world.applicant(2);
     assert_eq!(world.plan(), [], "nobody has approved it");
     world.approve(2);
-    assert_eq!(world.plan(), [Step::AddLearner { server: 2, address: "10.0.0.2:9446".into() }]);
+    assert_eq!(world.plan(), [MembershipStep::AddLearner { server: 2, address: "10.0.0.2:9446".into() }]);
     world.run();
     assert_eq!(world.plan(), []);
     world.keep_up(2);
     assert_eq!(world.plan(), [], "a learner is promoted only on request");
     world.moved(2, "10.9.9.9:9446");
-    assert_eq!(world.plan(), [Step::SetAddress { server: 2, address: "10.9.9.9:9446".into() }]);
+    assert_eq!(world.plan(), [MembershipStep::SetAddress { server: 2, address: "10.9.9.9:9446".into() }]);
 }
 
 #[test]
@@ -44,8 +44,8 @@ fn learner_is_promoted_only_after_it_has_caught_up_and_received_its_keys_and_cer
     world.done(PromoteServer { server: 2 });
     assert_eq!(world.plan(), [], "it has not kept up for long enough");
     world.keep_up(2);
-    assert_eq!(world.plan(), [Step::DistributeDataKeys(2)], "first the keys");
-    world.take(&Step::DistributeDataKeys(2));
+    assert_eq!(world.plan(), [MembershipStep::DistributeDataKeys(2)], "first the keys");
+    world.take(&MembershipStep::DistributeDataKeys(2));
     world.certified.clear();
     assert_eq!(world.plan(), [], "it has no voter's certificate yet");
     world.certified.insert(2);
@@ -67,7 +67,7 @@ fn leader_without_data_keys_does_not_distribute_or_rotate_them() {
     assert!(!world.status.members.contains_key(&3));
     assert!(world.state.is_epoch_due() && world.plan().is_empty());
     world.has_keys = true;
-    assert_eq!(world.plan(), [Step::DistributeDataKeys(4), Step::StartEpoch]);
+    assert_eq!(world.plan(), [MembershipStep::DistributeDataKeys(4), MembershipStep::StartEpoch]);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn ready_learners_are_promoted_together() {
     for server in [2, 3] {
         world.done(PromoteServer { server });
         world.keep_up(server);
-        world.take(&Step::DistributeDataKeys(server));
+        world.take(&MembershipStep::DistributeDataKeys(server));
     }
     assert_eq!(world.plan(), [voters([1, 2, 3])]);
 }
@@ -85,8 +85,8 @@ fn ready_learners_are_promoted_together() {
 fn data_key_is_rotated_after_a_voter_is_removed() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(3, false));
-    let rotation = [Step::StartEpoch, Step::ResealSecrets, Step::EndEpoch(1)];
-    for step in [voters([1, 2]), Step::RemoveMember(3)].into_iter().chain(rotation) {
+    let rotation = [MembershipStep::StartEpoch, MembershipStep::ResealSecrets, MembershipStep::EndEpoch(1)];
+    for step in [voters([1, 2]), MembershipStep::RemoveMember(3)].into_iter().chain(rotation) {
         assert_eq!(world.plan(), std::slice::from_ref(&step));
         world.take(&step);
     }
@@ -98,7 +98,7 @@ fn data_key_is_rotated_after_a_voter_is_removed() {
 fn learner_removal_needs_no_key_rotation() {
     let mut world = World::of_learners([2]);
     world.done(remove(2, false));
-    assert_eq!(world.plan(), [Step::RemoveMember(2)]);
+    assert_eq!(world.plan(), [MembershipStep::RemoveMember(2)]);
     world.run();
     assert_eq!(world.plan(), [], "it knew no data key");
 }
@@ -108,10 +108,10 @@ fn removed_leader_transfers_leadership_before_leaving() {
     let mut world = World::of_voters([1, 2, 3]);
     world.done(remove(1, false));
     world.lag(2, 7);
-    assert_eq!(world.plan(), [Step::TransferLeadership { to: 3 }], "to the one that is least behind");
+    assert_eq!(world.plan(), [MembershipStep::TransferLeadership { to: 3 }], "to the one that is least behind");
     world.done(remove(3, false));
-    assert_eq!(world.plan(), [Step::TransferLeadership { to: 2 }], "never to one that has to leave too");
-    world.take(&Step::TransferLeadership { to: 2 });
+    assert_eq!(world.plan(), [MembershipStep::TransferLeadership { to: 2 }], "never to one that has to leave too");
+    world.take(&MembershipStep::TransferLeadership { to: 2 });
     world.run();
     assert_eq!(world.members(), [2]);
     assert_eq!(world.state.fleet.as_ref().unwrap().epoch, 2, "one epoch for both");
@@ -146,7 +146,7 @@ fn promotion_that_would_lose_quorum_is_not_planned() {
     world.joined(3);
     world.done(PromoteServer { server: 3 });
     world.keep_up(3);
-    world.take(&Step::DistributeDataKeys(3));
+    world.take(&MembershipStep::DistributeDataKeys(3));
     world.fall_silent(2);
     world.fall_silent(3);
     assert_eq!(world.plan(), [], "of three only one would answer");
@@ -158,8 +158,8 @@ fn unfinished_joint_consensus_is_completed_before_any_other_membership_change() 
     world.done(remove(3, false));
     world.approved(4);
     world.status.joint = true;
-    assert_eq!(world.plan(), [Step::FinishJoint]);
-    world.take(&Step::FinishJoint);
+    assert_eq!(world.plan(), [MembershipStep::FinishJoint]);
+    world.take(&MembershipStep::FinishJoint);
     assert_eq!(world.plan(), [voters([1, 2])]);
 }
 
@@ -171,7 +171,11 @@ fn raft_member_without_a_server_record_is_removed_unless_it_is_the_first_server(
     world.joined(2);
     world.done(remove(2, false));
     world.state.servers.remove(&2);
-    assert_eq!(world.plan(), [Step::RemoveMember(2)], "its tombstone is gone, but its id is known to be used");
+    assert_eq!(
+        world.plan(),
+        [MembershipStep::RemoveMember(2)],
+        "its tombstone is gone, but its id is known to be used"
+    );
 }
 
 #[test]
@@ -184,24 +188,24 @@ fn key_rotation_first_retires_the_oldest_data_key_if_there_is_no_room_for_a_new_
     world.state.servers.get_mut(&2).unwrap().knew_epoch = fleet.epoch;
     world.done(remove(2, false));
     world.take(&voters([1]));
-    world.take(&Step::RemoveMember(2));
-    assert_eq!(world.plan(), [Step::ResealSecrets], "there is no room for another");
-    world.take(&Step::ResealSecrets);
-    assert_eq!(world.plan(), [Step::EndEpoch(1)]);
-    world.take(&Step::EndEpoch(1));
-    for step in [Step::StartEpoch, Step::ResealSecrets] {
+    world.take(&MembershipStep::RemoveMember(2));
+    assert_eq!(world.plan(), [MembershipStep::ResealSecrets], "there is no room for another");
+    world.take(&MembershipStep::ResealSecrets);
+    assert_eq!(world.plan(), [MembershipStep::EndEpoch(1)]);
+    world.take(&MembershipStep::EndEpoch(1));
+    for step in [MembershipStep::StartEpoch, MembershipStep::ResealSecrets] {
         assert_eq!(world.plan(), std::slice::from_ref(&step), "the one that is due goes before what is left to end");
         world.take(&step);
     }
-    (2..=u32::try_from(limits::EPOCHS_MAX).unwrap()).for_each(|epoch| world.take(&Step::EndEpoch(epoch)));
+    (2..=u32::try_from(limits::EPOCHS_MAX).unwrap()).for_each(|epoch| world.take(&MembershipStep::EndEpoch(epoch)));
     assert!(!world.state.is_epoch_due() && world.plan().is_empty());
 }
 
 #[test]
 fn key_rotation_requires_leader_with_data_keys() {
     let mut world = World::of_voters([1, 2]);
-    world.take(&Step::StartEpoch);
-    assert_eq!(world.plan(), [Step::ResealSecrets]);
+    world.take(&MembershipStep::StartEpoch);
+    assert_eq!(world.plan(), [MembershipStep::ResealSecrets]);
     world.has_keys = false;
     assert_eq!(world.plan(), []);
 }

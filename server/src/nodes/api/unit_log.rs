@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::{
+use muster_model::{
     claim,
     unit_log::{LINES_MAX, MESSAGE_BYTES_MAX, Query, Record, Unit},
 };

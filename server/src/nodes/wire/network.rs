@@ -1,6 +1,6 @@
 //! Detects a Node that is NotReady because it has no network plugin, and suggests a fix.
 
-use muster_cluster::claim;
+use muster_model::claim;
 use muster_proto::admin::v1::{Node as Wire, node::HealthProblem};
 use muster_state::{
     Phase, State,

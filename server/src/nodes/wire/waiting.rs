@@ -1,7 +1,7 @@
 //! Renders the details of a machine that awaits approval, including a suggested `muster node
 //! approve` command. The suggestion never replaces a node that is still responding.
 
-use muster_cluster::inventory_validation::NearMatch;
+use muster_model::inventory_validation::NearMatch;
 use muster_proto::admin::v1::{NameSuggestion, Node as Wire};
 use muster_state::{
     ClaimedName, DeviceKeyOutcome, HardwareMatch, Likeness, State,
@@ -145,7 +145,7 @@ pub fn offer(state: &State, machine: &Node, placement: Option<(&Cluster, &str)>)
 
 /// Returns a pool to suggest node names from when the machine's pool is unknown. Returns `None`
 /// unless all the cluster's pools name their nodes the same way.
-fn pool_for_all(cluster: &Cluster) -> Option<&muster_cluster::Pool> {
+fn pool_for_all(cluster: &Cluster) -> Option<&muster_model::Pool> {
     let pools = &cluster.spec.pools;
     pools.first().filter(|first| pools.iter().all(|pool| pool.names == first.names))
 }

@@ -1,6 +1,6 @@
 //! RPCs that list, apply and delete issuers.
 
-use muster_cluster::names::check_label;
+use muster_model::names::check_label;
 use muster_proto::admin::v1::{self as wire, ApplyIssuerRequest, DeleteIssuerRequest, IssuerList, ListIssuersRequest};
 use muster_state::{
     State,

@@ -6,7 +6,7 @@ use muster_consensus::transport::{
     AppendRequest, AppendResponse, SnapshotChunk, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use muster_consensus::{
-    ForwardError, Forwarded, Machine, Peer, Proposal, ReadError, ServerId, Transport, TransportError, codec,
+    ForwardError, Forwarded, Peer, Proposal, ReadError, ReplicatedState, ServerId, Transport, TransportError, codec,
 };
 
 use super::{Client, Lane, lane};
@@ -14,7 +14,7 @@ use crate::peers::rpc::{self, PeerRequest, RaftRequest};
 use crate::telemetry::metrics::PeerCall;
 
 #[async_trait::async_trait]
-impl<M: Machine> Transport<M> for Client {
+impl<M: ReplicatedState> Transport<M> for Client {
     async fn until_open(&self) {
         self.inner.access.until_allowed().await;
     }

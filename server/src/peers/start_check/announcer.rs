@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_consensus::{Machine, Member, Peer, PeerHandle, ReadError, ServerId};
+use muster_consensus::{Member, Peer, PeerHandle, ReadError, ReplicatedState, ServerId};
 use muster_state::version;
 use parking_lot::Mutex;
 use tokio::task::{JoinError, JoinSet};
@@ -28,7 +28,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Asks each peer at startup to verify that this server has lost no acknowledged data, retrying
 /// until the peer responds. Enables Raft messages with the peers that confirm it.
-pub struct Announcer<M: Machine> {
+pub struct Announcer<M: ReplicatedState> {
     context: Context<M>,
     /// The members according to the log at startup.
     members: BTreeMap<ServerId, Member>,
@@ -44,7 +44,7 @@ pub struct Announcer<M: Machine> {
 
 /// The shared inputs of the tasks that send the startup announcement to each peer. Cheap to clone.
 #[derive(Clone)]
-struct Context<M: Machine> {
+struct Context<M: ReplicatedState> {
     id: ServerId,
     start: StartId,
     peer_address: Peer,
@@ -76,7 +76,7 @@ pub enum StartError {
     Stopped(#[from] ReadError),
 }
 
-impl<M: Machine> Announcer<M> {
+impl<M: ReplicatedState> Announcer<M> {
     /// Prepares the startup announcement to all members in this server's Raft log. `id` and
     /// `peer_address` are this server's own. No Raft message is exchanged with a member until it
     /// has responded.
@@ -203,7 +203,7 @@ fn answer(
     joined.unwrap_or_else(|join_error| std::panic::resume_unwind(join_error.into_panic()))
 }
 
-impl<M: Machine> Context<M> {
+impl<M: ReplicatedState> Context<M> {
     /// Repeats the startup announcement to one peer until that peer allows this server to take part
     /// in Raft, or has left the group.
     async fn until_accepted(self, id: ServerId) -> Result<AnnouncementOutcome, StartError> {

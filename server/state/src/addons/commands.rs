@@ -1,6 +1,6 @@
 //! State machine commands for add-ons.
 
-use muster_cluster::{
+use muster_model::{
     addon::{ADDONS_MAX, FILES_MAX},
     enums::AddonMode,
 };

@@ -1,6 +1,6 @@
 //! The record of an add-on. Times are in Unix milliseconds, and 0 means never.
 
-use muster_cluster::{addon::ObjectId, enums::AddonMode};
+use muster_model::{addon::ObjectId, enums::AddonMode};
 use serde::{Deserialize, Serialize};
 
 use crate::{Digest, record::SealedSecret};

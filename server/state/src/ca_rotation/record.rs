@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::ca_rotation::{Revisions, SigningKey};
+use muster_model::ca_rotation::{Revisions, SigningKey};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -1,7 +1,7 @@
 //! Reissues a kubelet's client certificate. A kubelet authenticates its own renewals with that
 //! certificate, so it cannot replace one that has expired or is damaged. Its agent's identity can.
 
-use muster_cluster::{JobArgument, ca_rotation::SigningKey, facts::KUBELET_CERTIFICATE};
+use muster_model::{JobArgument, ca_rotation::SigningKey, facts::KUBELET_CERTIFICATE};
 
 use crate::{
     NodeId, PauseReason, Refusal, State,

@@ -3,7 +3,7 @@
 pub(crate) mod create_cluster;
 pub(crate) mod update_cluster;
 
-use muster_cluster::condition::ConditionStatus;
+use muster_model::condition::ConditionStatus;
 use serde::{Deserialize, Serialize};
 
 use super::conditions::NOT_OBSERVED;

@@ -1,7 +1,7 @@
 //! Derives the conditions of clusters and nodes from their records, and decides which conditions
 //! block maintenance.
 
-use muster_cluster::{
+use muster_model::{
     claim,
     condition::{
         ClusterCondition,

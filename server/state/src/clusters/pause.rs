@@ -15,7 +15,7 @@ use crate::{
 
 /// Clocks that differ by less than this many milliseconds count as equal. Certificates are
 /// backdated by the same amount.
-pub const CLOCK_TOLERANCE_MS: u64 = muster_cluster::certificates::BACKDATED_MS;
+pub const CLOCK_TOLERANCE_MS: u64 = muster_model::certificates::BACKDATED_MS;
 
 /// The reason why Muster has paused a cluster automatically. `muster cluster resume` ends any such
 /// pause, except [`Self::Restoring`] and [`Self::DataChanged`].

@@ -5,7 +5,7 @@ pub mod condition;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{ClusterSpec, LockKind};
+use muster_model::{ClusterSpec, LockKind};
 use serde::{Deserialize, Serialize};
 
 use crate::maintenance;

@@ -1,6 +1,6 @@
 //! State machine commands that record the state of kubeadm's ConfigMaps.
 
-use muster_cluster::{configuration::difference::Difference, facts::LIST_MAX};
+use muster_model::{configuration::difference::Difference, facts::LIST_MAX};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::{
+use muster_model::{
     ClusterSpec, NodeName,
     configuration::{Settings, config_map::ConfigMapChange, difference::Difference, encryption::KeyFingerprint},
 };

@@ -144,7 +144,7 @@ impl State {
         let node = NodeName::parse(name).ok().and_then(|name| self.node_named(&cluster.id, &name));
         let decision = if node.is_some_and(|node| node.locked.is_some()) {
             deny(msg::csr_node_locked(&name))
-        } else if cluster.is_rotating(muster_cluster::ca_rotation::SigningKey::Cluster) {
+        } else if cluster.is_rotating(muster_model::ca_rotation::SigningKey::Cluster) {
             // A stolen certificate must not be exchanged for one from the new CA.
             deny(msg::rotation_unfinished(&cluster.spec.name))
         } else if node.is_none() && NodeName::parse(name).is_ok_and(|it| cluster.past_names.revoked.contains_key(&it)) {

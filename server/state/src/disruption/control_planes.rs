@@ -3,7 +3,7 @@
 //! The control plane lock is not stored: a node holds it while it has an unfinished job of a kind that
 //! requires [`LockKind::ControlPlane`]. Quarantining (`LockNode`) or removing the node also releases it.
 
-use muster_cluster::claim;
+use muster_model::claim;
 
 use super::Blocker;
 use crate::{

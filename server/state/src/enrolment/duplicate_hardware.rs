@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::facts::uuid_key;
+use muster_model::facts::uuid_key;
 
 use crate::{
     Change, NodeId, Reason, State,

@@ -5,7 +5,7 @@
 //! therefore needs a user's approval, unless the pool has a `names:` pattern and no other node has
 //! ever had that name.
 
-use muster_cluster::naming::{HOSTNAME, NAME_MAX, NameError, NamePattern, Source};
+use muster_model::naming::{HOSTNAME, NAME_MAX, NameError, NamePattern, Source};
 
 use crate::{
     ClusterId, Digest, NodeName, State,
@@ -96,7 +96,7 @@ impl State {
         if self.node_named(&cluster.id, name).is_some() {
             Some(msg::name_taken())
         } else if cluster.spec.is_api_server_name(name)
-            || cluster.endpoint_hosts().iter().any(|host| muster_cluster::ClusterSpec::is_name_of(host, name))
+            || cluster.endpoint_hosts().iter().any(|host| muster_model::ClusterSpec::is_name_of(host, name))
         {
             Some(msg::name_of_api_server())
         } else if cluster.spec.named_node(name).is_some() {

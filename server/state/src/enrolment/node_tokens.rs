@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{Admission, ClusterSpec, Selector};
+use muster_model::{Admission, ClusterSpec, Selector};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{JobArgument, restore::SnapshotJob};
+use muster_model::{JobArgument, restore::SnapshotJob};
 use serde::{Deserialize, Serialize};
 
 use super::is_snapshot_id;

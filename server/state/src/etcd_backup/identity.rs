@@ -4,7 +4,7 @@
 //! The leader's probes and each etcd snapshot are compared with the recorded identity. A mismatch
 //! pauses the cluster until a restore replaces the data, or a user accepts it.
 
-use muster_cluster::{
+use muster_model::{
     claim,
     condition::ConditionStatus::{False, True},
     etcd::DataIdentity,

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::etcd::DataIdentity;
+use muster_model::etcd::DataIdentity;
 use serde::{Deserialize, Serialize};
 
 use crate::record::{Cluster, Generation, Pin, SealedSecret};

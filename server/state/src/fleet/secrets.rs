@@ -41,9 +41,9 @@ pub enum SecretName {
     /// The OAuth client secret of an issuer, by the issuer's name.
     OidcClient(String),
     /// The version of a signing key that does not sign, during a CA rotation.
-    StandbyKey(ClusterId, muster_cluster::ca_rotation::SigningKey),
+    StandbyKey(ClusterId, muster_model::ca_rotation::SigningKey),
     /// A signing key with which a restore is about to replace a stale one.
-    RestoreKey(ClusterId, muster_cluster::ca_rotation::SigningKey),
+    RestoreKey(ClusterId, muster_model::ca_rotation::SigningKey),
 }
 
 impl fmt::Display for SecretName {

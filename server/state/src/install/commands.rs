@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::claim;
+use muster_model::claim;
 use serde::{Deserialize, Serialize};
 
 use super::{InstallAction, digest};

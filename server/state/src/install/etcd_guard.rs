@@ -94,7 +94,7 @@ impl State {
         };
         let is_own = |it: &&WatchedMember| it.member.name == node.label() || is_at(it, &node.facts.addresses);
         let watched = view.members.iter().filter(is_own).find(|watched| !is_known(watched))?;
-        let name = muster_cluster::claim::word(&watched.member.name);
+        let name = muster_model::claim::word(&watched.member.name);
         Some(msg::machine_is_etcd_member(&name, &cluster.spec.name, &watched.member.id))
     }
 

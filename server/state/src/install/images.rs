@@ -1,6 +1,6 @@
 //! Brings the images of a replaced bundle to the nodes that have joined (docs/provisioning/air-gap.md).
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     artifact::{Artifact, ArtifactKind, IMAGES},
     enums::SoftwareSource,

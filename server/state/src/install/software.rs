@@ -1,6 +1,6 @@
 //! Selects the version and the files of the node software, for joins and upgrades.
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     artifact::ArtifactKind,
     claim,

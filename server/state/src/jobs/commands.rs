@@ -2,7 +2,7 @@
 
 pub(crate) mod report;
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{

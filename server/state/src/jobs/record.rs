@@ -2,7 +2,7 @@
 //! a joined machine), a user-requested job, or part of an upgrade or reboot. See
 //! docs/decisions/0018-single-job-model.md.
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use serde::{Deserialize, Serialize};
 
 use crate::{

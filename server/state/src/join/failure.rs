@@ -1,6 +1,6 @@
 //! The retry policy for each cause of a failed join step.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 use serde::{Deserialize, Serialize};
 
 /// The retry policy after a failure.

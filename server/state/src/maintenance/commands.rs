@@ -7,7 +7,7 @@ pub(crate) mod record_automatic_plan;
 pub(crate) mod record_key_check;
 pub(crate) mod start_rollout;
 
-use muster_cluster::{
+use muster_model::{
     claim,
     maintenance::{
         drain::{Drain, Drained},

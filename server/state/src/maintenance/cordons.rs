@@ -1,6 +1,6 @@
 //! Makes the Nodes' cordons and the records agree after either was restored.
 
-use muster_cluster::maintenance::drain::{Drained, NAMES_MAX};
+use muster_model::maintenance::drain::{Drained, NAMES_MAX};
 
 use super::record::{CordonCheck, Cycle, Purpose, Restored, Step};
 use crate::{

@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{
+use muster_model::{
     condition::{
         ClusterCondition::{self, ControllerManagerReady, DnsReady, SchedulerReady},
         ConditionStatus::NotApplicable,

@@ -1,6 +1,6 @@
 //! Derives from the records what a node still needs, and how far its maintenance cycle is.
 
-use muster_cluster::{
+use muster_model::{
     JobKinds,
     enums::Reboot,
     maintenance::{drain::REBOOT_REQUIRED, upgrade::Inspection},

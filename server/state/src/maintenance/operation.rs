@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{maintenance::drain::DrainOptions, release::VersionNumbers};
+use muster_model::{maintenance::drain::DrainOptions, release::VersionNumbers};
 
 use super::record::{self, Cycle, Purpose, Step};
 use crate::{

@@ -6,7 +6,7 @@
 
 mod start;
 
-use muster_cluster::{
+use muster_model::{
     JobArgument, claim,
     enums::SoftwareSource,
     maintenance::{

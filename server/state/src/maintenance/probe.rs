@@ -6,7 +6,7 @@
 //! again. A node that is patched or upgrades by a reboot has nothing to roll back to, so its health gates
 //! wait for the second Pod instead.
 
-use muster_cluster::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, PodSelector};
+use muster_model::maintenance::gates::{PROBE_LABEL, PROBE_NAMESPACE, PodSelector};
 use serde::{Deserialize, Serialize};
 
 use super::record::{Cycle, Purpose, Step};

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::release::Release;
-use muster_cluster::{
+use muster_model::release::Release;
+use muster_model::{
     condition::ClusterCondition,
     configuration::encryption::Key,
     maintenance::{
@@ -35,7 +35,7 @@ pub struct ClusterMaintenance {
     pub safety_pauses: BTreeSet<PauseReason>,
     /// The running rollout, or else the last one.
     pub rollout: Option<Rollout>,
-    /// The last [`Inspection`](muster_cluster::maintenance::upgrade::Inspection) as JSON, truncated to the storage
+    /// The last [`Inspection`](muster_model::maintenance::upgrade::Inspection) as JSON, truncated to the storage
     /// limits.
     pub inspection: String,
     /// When the last inspection of the cluster started.
@@ -261,7 +261,7 @@ pub struct KeyClearance {
 impl Rollout {
     /// Creates a rollout that applies nothing yet. `number` is the sequence number of its first event.
     pub(crate) fn new(from: &str, number: u64, now_ms: u64) -> Self {
-        Self { from: muster_cluster::claim::word(from), number, run: number, began_ms: now_ms, ..Self::default() }
+        Self { from: muster_model::claim::word(from), number, run: number, began_ms: now_ms, ..Self::default() }
     }
 
     /// Checks whether the rollout replaces the cluster's keys without an overlap. The control planes are then

@@ -1,7 +1,7 @@
 //! Decides whether a control plane that is down may be repaired or rebooted. Both need only its agent, and
 //! use no disruption budget.
 
-use muster_cluster::configuration::difference::Component;
+use muster_model::configuration::difference::Component;
 
 use super::record::{Cycle, MaintenanceRequest, Purpose, Step};
 use crate::{

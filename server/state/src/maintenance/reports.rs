@@ -1,6 +1,6 @@
 //! Records the results of upgrade and reboot jobs, drains and cluster inspections.
 
-use muster_cluster::{
+use muster_model::{
     JobArgument, claim,
     maintenance::{
         drain::{Drain, DrainOptions, Drained, PodsLeft},
@@ -20,7 +20,7 @@ use crate::{
 const LISTED_MAX: usize = 64;
 /// The maximum number of drain-blocking Pods that are stored from a cluster inspection. It allows a
 /// full list for each reason that a Pod can block a drain.
-const BLOCKING_PODS_LISTED_MAX: usize = 5 * muster_cluster::maintenance::drain::BLOCKING_PODS_MAX;
+const BLOCKING_PODS_LISTED_MAX: usize = 5 * muster_model::maintenance::drain::BLOCKING_PODS_MAX;
 /// The maximum number of unfinished maintenance operations that a cluster keeps for its removed
 /// nodes.
 const LEFT_CYCLES_MAX: usize = 1_000;
@@ -327,7 +327,7 @@ impl State {
         let cluster = node.placement().and_then(|place| self.clusters.get(&place.cluster));
         let is_upgrade = node.maintenance.cycle.as_ref().is_some_and(|cycle| cycle.purpose == Purpose::Update);
         if let Some(upgrade) = cluster.and_then(|cluster| cluster.maintenance.running()).filter(|_| is_upgrade) {
-            if !node.runs_at_least(muster_cluster::release::VersionNumbers::of(upgrade.version())) {
+            if !node.runs_at_least(muster_model::release::VersionNumbers::of(upgrade.version())) {
                 let runs = claim::word(node.preflight.as_ref().map_or("", |report| &report.kubelet_version));
                 let why = msg::booted_old_version(&runs, &upgrade.version());
                 return self.fail_maintenance(id, why);

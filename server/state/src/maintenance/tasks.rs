@@ -1,6 +1,6 @@
 //! The jobs that Muster schedules by itself on joined nodes. The planner decides when they start.
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 
 use super::commands::advance_maintenance::require;
 use crate::{

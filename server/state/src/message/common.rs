@@ -1,6 +1,6 @@
 //! Messages that several features share.
 
-use muster_cluster::{claim, names};
+use muster_model::{claim, names};
 
 messages! {
     invalid_request_id(max) = "must be 1 to {max} characters, without control characters";

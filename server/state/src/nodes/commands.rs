@@ -44,7 +44,7 @@ pub struct ReadUnitLog {
     /// The node.
     pub node: NodeId,
     /// The log.
-    pub unit: muster_cluster::unit_log::Unit,
+    pub unit: muster_model::unit_log::Unit,
 }
 
 impl ReadUnitLog {

@@ -1,8 +1,8 @@
 //! Derives a node's phase and status message. This is a pure function of the records, so commands
 //! never set the phase themselves.
 
-use muster_cluster::claim;
-use muster_cluster::facts::{KUBELET_CERTIFICATE, WAS_RESET};
+use muster_model::claim;
+use muster_model::facts::{KUBELET_CERTIFICATE, WAS_RESET};
 
 use crate::{
     ClusterId, Phase, State,

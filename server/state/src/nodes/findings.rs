@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     claim,
     facts::{FOREIGN_CA, Finding, KUBELET_CERTIFICATE, WAS_RESET},
     release::minor,

@@ -1,7 +1,7 @@
 //! Node health beyond the phase: whether the agent is unexpectedly disconnected, and why the node
 //! is not Ready. Always derived from the records, never stored.
 
-use muster_cluster::facts::KUBELET_DOWN;
+use muster_model::facts::KUBELET_DOWN;
 use strum::{IntoStaticStr, VariantArray};
 
 use super::derive_phase::lost_membership;

@@ -1,6 +1,6 @@
 //! The evidence against a user's confirmation that a machine is powered off.
 
-use muster_cluster::{
+use muster_model::{
     claim,
     condition::{ClusterCondition::ControllerManagerReady, ConditionStatus},
 };

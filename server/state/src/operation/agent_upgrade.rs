@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, collections::BTreeSet};
 
-use muster_cluster::{
+use muster_model::{
     agent_release::{self, SelfUpdate},
     artifact::ArtifactKind,
     maintenance::{drain::DrainOptions, upgrade::Target},
@@ -29,7 +29,7 @@ pub struct UpgradeAgents {
 
 impl UpgradeAgents {
     pub(crate) fn describe(&self) -> Message {
-        msg::agents_to_version(&self.nodes.len(), &muster_cluster::claim::word(&self.version))
+        msg::agents_to_version(&self.nodes.len(), &muster_model::claim::word(&self.version))
     }
 
     pub(crate) fn apply(self, state: &mut State, _: Context) -> Result<(), Refusal> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::maintenance::{drain::DrainOptions, upgrade};
+use muster_model::maintenance::{drain::DrainOptions, upgrade};
 use serde::{Deserialize, Serialize};
 
 use super::Kind;

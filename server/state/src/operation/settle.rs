@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::maintenance::drain::DrainOptions;
+use muster_model::maintenance::drain::DrainOptions;
 use strum::VariantArray as _;
 
 use super::Kind;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     maintenance::{drain::DrainOptions, upgrade},
 };

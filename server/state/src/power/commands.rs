@@ -6,7 +6,7 @@ use super::{
     ACTION_TTL_MS, Evidence, Position, PowerMove,
     operation::success,
     provision::CLAIM_WINDOW_MS,
-    record::{Claim, Fence, InFlight, PowerState, Step},
+    record::{Claim, Fence, InFlight, PowerState, PowerStep},
 };
 use crate::{
     Change, ClusterId, NodeId, NodeName, Reason, Refusal, State,
@@ -147,7 +147,7 @@ impl AdvancePower {
             let (count, expires_ms) = (earlier.saturating_add(1), now_ms + ACTION_TTL_MS);
             machine.in_flight = Some(InFlight { state: step.leaves_machine(), count, expires_ms });
         });
-        if step == Step::Switch(PowerState::Off) {
+        if step == PowerStep::Switch(PowerState::Off) {
             state.hold_place_for_power_cut(cluster, name);
             self.change_node(state, |node| node.maintenance.switched_off = node.attached);
         }
@@ -165,27 +165,27 @@ impl AdvancePower {
         let (removal, has_place) = (task.removal(), task.cluster.place(name).is_some());
         // The machine is off, so these are the entries of the system that is being replaced.
         let is_reinstall =
-            task.step() == Some(Step::NetworkBoot) && task.work.provision.iter().any(|it| it.former.is_some());
+            task.step() == Some(PowerStep::NetworkBoot) && task.work.provision.iter().any(|it| it.former.is_some());
         let stale = is_reinstall.then(|| state.claimants(task.cluster, name).iter().map(|it| it.id.clone()).collect());
         stale.into_iter().for_each(|nodes| _ = RemovePendingNodes { nodes }.apply(state, context));
 
         let Some(work) = state.machine_work(cluster, name).filter(|work| !work.steps.is_empty()) else { return };
         let done = work.steps.remove(0);
         // A node that was already out of service has no place to return to.
-        if done == Step::Switch(PowerState::On) && kind == Kind::Power && !has_place {
+        if done == PowerStep::Switch(PowerState::On) && kind == Kind::Power && !has_place {
             work.steps.clear();
         }
         (work.since_ms, work.is_sent, work.error) = (now_ms, false, Message::default());
-        work.was_read_off |= done == Step::Switch(PowerState::Off);
-        work.provision.iter_mut().filter(|_| done == Step::NetworkBoot).for_each(|it| it.off_ms = now_ms);
+        work.was_read_off |= done == PowerStep::Switch(PowerState::Off);
+        work.provision.iter_mut().filter(|_| done == PowerStep::NetworkBoot).for_each(|it| it.off_ms = now_ms);
         let (next, off_ms) = (work.steps.first().copied(), work.was_read_off.then_some(now_ms));
         state.changes.push(Change::InCluster(cluster.clone()));
         match next {
             None => state.end_machine_work(cluster, name, Outcome::Succeeded(success(kind, done, is_connected))),
             // The move is due only if the removal is accepted.
-            Some(Step::AwaitRemoval) => removal.into_iter().for_each(|removal| _ = removal.apply(state, context)),
-            Some(Step::Taint) => state.begin_fence(cluster, name, off_ms),
-            Some(Step::Untaint) => self.end_fence(state, msg::user_has_unfenced()),
+            Some(PowerStep::AwaitRemoval) => removal.into_iter().for_each(|removal| _ = removal.apply(state, context)),
+            Some(PowerStep::Taint) => state.begin_fence(cluster, name, off_ms),
+            Some(PowerStep::Untaint) => self.end_fence(state, msg::user_has_unfenced()),
             Some(_) => {}
         }
     }
@@ -231,7 +231,7 @@ impl AdvancePower {
     pub(crate) fn describe(&self, state: &State) -> Option<Message> {
         let task = state.power_task(&self.cluster, &self.name)?;
         let what = match (&self.event, task.step()?) {
-            (PowerEvent::Send, Step::Switch(state)) => msg::switching_power(&state),
+            (PowerEvent::Send, PowerStep::Switch(state)) => msg::switching_power(&state),
             (PowerEvent::Send, _) => msg::selecting_network_boot(),
             (PowerEvent::Planned(PowerMove::Approve(id)), _) => {
                 msg::claimant_approved(id, &state.nodes.get(id)?.identity.key)

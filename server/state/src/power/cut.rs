@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{
     Task,
-    record::{MachineWork, Outage, PowerState, Step},
+    record::{MachineWork, Outage, PowerState, PowerStep},
 };
 use crate::{
     ClusterId, NodeName, State,
@@ -22,7 +22,7 @@ pub const POWER_CUT_TTL_MS: u64 = 5 * 60_000;
 impl Task<'_> {
     /// Checks whether the task has yet to cut the power of a machine that it does not drain.
     pub fn is_pending_cut(&self) -> bool {
-        self.step() == Some(Step::Switch(PowerState::Off)) && self.operation.kind != Kind::Reinstall
+        self.step() == Some(PowerStep::Switch(PowerState::Off)) && self.operation.kind != Kind::Reinstall
     }
 }
 

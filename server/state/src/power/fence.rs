@@ -1,6 +1,6 @@
 //! Decides whether a machine counts as fenced, and whether a removal or a restore may rely on that.
 
-use muster_cluster::condition::ClusterCondition::{ApiAccess, ControllerManagerReady};
+use muster_model::condition::ClusterCondition::{ApiAccess, ControllerManagerReady};
 
 use super::{
     PowerMove, SILENCE_TIMEOUT_MS,

@@ -1,6 +1,6 @@
 //! Power actions, fencing, provisioning and reinstalls as operations.
 
-use super::record::{MachineWork, Step};
+use super::record::{MachineWork, PowerStep};
 use crate::{
     ClusterId, NodeId, NodeName, Reason, Refusal, State,
     maintenance::record::Purpose,
@@ -47,8 +47,8 @@ pub(super) fn target_id(name: &NodeName) -> NodeId {
 }
 
 /// Describes the success of work of this kind, whose last step was `step`.
-pub(super) fn success(kind: Kind, step: Step, is_tainted: bool) -> Message {
-    if let Step::Switch(state) = step {
+pub(super) fn success(kind: Kind, step: PowerStep, is_tainted: bool) -> Message {
+    if let PowerStep::Switch(state) = step {
         msg::target_powered(&state)
     } else if kind == Kind::Fence {
         if is_tainted { msg::target_fenced() } else { msg::target_fenced_without_taint() }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     claim,
     facts::is_same_uuid,
     maintenance::{drain::DrainOptions, gates::DaemonPod},
@@ -171,7 +171,7 @@ pub struct Claim {
 
 /// One step of an operation's work on a machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Step {
+pub enum PowerStep {
     /// The machine waits for a place in the batch.
     AwaitSlot,
     /// The node waits for the reinstalls before it. Its removal starts when this step ends.
@@ -198,7 +198,7 @@ pub enum Step {
     AwaitReturn,
 }
 
-impl Step {
+impl PowerStep {
     /// Checks whether the step consists of requests to the BMC.
     pub const fn uses_bmc(self) -> bool {
         matches!(self, Self::Switch(_) | Self::NetworkBoot)
@@ -220,7 +220,7 @@ impl Step {
 #[serde(deny_unknown_fields, default)]
 pub struct MachineWork {
     /// The steps that are left, starting with the current one.
-    pub steps: Vec<Step>,
+    pub steps: Vec<PowerStep>,
     /// When the current step began, or when the last machine whose turn it awaited returned.
     pub since_ms: u64,
     /// Whether the user has requested the work with `--now`.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::{
     Evidence, PowerMove, Task,
-    record::{Absence, Provision, Step},
+    record::{Absence, PowerStep, Provision},
 };
 use crate::{
     ClusterId, NodeId, NodeName, Refusal, State,
@@ -18,7 +18,7 @@ use crate::{
 
 impl Task<'_> {
     fn has_begun_reinstall(&self) -> bool {
-        self.operation.kind == Kind::Reinstall && self.step() != Some(Step::AwaitTurn)
+        self.operation.kind == Kind::Reinstall && self.step() != Some(PowerStep::AwaitTurn)
     }
 
     /// Returns the command that removes the node which the task reinstalls.
@@ -39,13 +39,13 @@ impl State {
     /// Checks whether a reinstall has had its turn on `node`.
     pub(crate) fn is_being_reinstalled(&self, node: &Node) -> bool {
         let task = node.placement().and_then(|it| self.power_task(&it.cluster, &it.name));
-        task.is_some_and(|task| task.step() == Some(Step::AwaitRemoval))
+        task.is_some_and(|task| task.step() == Some(PowerStep::AwaitRemoval))
     }
 
     /// Ends the reinstall of the node `id`, if it still waits for its turn.
     pub(crate) fn cancel_queued_reinstall(&mut self, id: &NodeId) {
         let Some(own) = self.nodes.get(id).and_then(Node::placement).cloned() else { return };
-        if self.power_task(&own.cluster, &own.name).is_some_and(|task| task.step() == Some(Step::AwaitTurn)) {
+        if self.power_task(&own.cluster, &own.name).is_some_and(|task| task.step() == Some(PowerStep::AwaitTurn)) {
             self.end_machine_work(&own.cluster, &own.name, Outcome::Failed(msg::removal_cancelled()));
         }
     }
@@ -111,7 +111,8 @@ impl State {
         }
         let pool_of = |provision: &Option<Provision>| provision.as_ref().map(|it| it.pool.clone());
         let pool = pool_of(&ended.work.provision);
-        let queued = ended.operation.machines.iter().filter(|(_, work)| work.steps.first() == Some(&Step::AwaitTurn));
+        let queued =
+            ended.operation.machines.iter().filter(|(_, work)| work.steps.first() == Some(&PowerStep::AwaitTurn));
         let of_pool = queued.filter(|(_, work)| pool_of(&work.provision) == pool);
         for other in of_pool.map(|(other, _)| other.clone()).collect::<Vec<NodeName>>() {
             self.end_machine_work(cluster, &other, Outcome::Failed(msg::earlier_reinstall_failed(name)));

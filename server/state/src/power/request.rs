@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::maintenance::drain::DrainOptions;
+use muster_model::maintenance::drain::DrainOptions;
 use serde::{Deserialize, Serialize};
 use strum::{Display, EnumString};
 
 use super::{
     operation::target_id,
-    record::{Bmc, Machine, MachineWork, Outage, PowerState, Provision, Step},
+    record::{Bmc, Machine, MachineWork, Outage, PowerState, PowerStep, Provision},
 };
 use crate::{
     ClusterId, NodeName, Reason, Refusal, State,
@@ -235,7 +235,7 @@ impl RequestPower {
         if state.is_fenced(cluster, name) && self.action != PowerAction::Unfence && steps.contains(&ON) {
             return Err(msg::machine_is_fenced(name));
         }
-        let is_provision = steps.contains(&Step::AwaitMachine);
+        let is_provision = steps.contains(&PowerStep::AwaitMachine);
         let provision = is_provision.then(|| self.provision(state, cluster, name, node)).transpose()?;
         // A power cut of a node that has failed has that failure as its reason, just as a fence does.
         let cuts_failed = |node: &Node| {
@@ -253,8 +253,8 @@ impl RequestPower {
         })
     }
 
-    fn steps(&self, state: &State, cluster: &Cluster, name: &NodeName) -> Result<Vec<Step>, Message> {
-        use Step::{
+    fn steps(&self, state: &State, cluster: &Cluster, name: &NodeName) -> Result<Vec<PowerStep>, Message> {
+        use PowerStep::{
             AwaitDetach, AwaitMachine, AwaitReady, AwaitRemoval, AwaitReturn, AwaitSilence, AwaitSlot, AwaitTurn,
             NetworkBoot,
         };
@@ -269,11 +269,11 @@ impl RequestPower {
             PowerAction::Cycle => vec![Some(OFF), boot, Some(ON), Some(AwaitReturn)],
             PowerAction::Fence | PowerAction::FencePoweredOff if !can_fence => return Err(msg::fence_needs_member()),
             // Without an identifier to compare, only the node's silence shows that the BMC is its own.
-            PowerAction::Fence => vec![Some(OFF), (!is_verified).then_some(AwaitSilence), Some(Step::Taint)],
-            PowerAction::FencePoweredOff => vec![Some(AwaitSilence), Some(Step::Taint)],
+            PowerAction::Fence => vec![Some(OFF), (!is_verified).then_some(AwaitSilence), Some(PowerStep::Taint)],
+            PowerAction::FencePoweredOff => vec![Some(AwaitSilence), Some(PowerStep::Taint)],
             PowerAction::Unfence if state.relies_on_off(cluster, name) => return Err(msg::power_on_during_removal()),
             PowerAction::Unfence if !state.is_fenced(cluster, name) => return Err(msg::machine_is_not_fenced()),
-            PowerAction::Unfence => vec![(!self.now).then_some(AwaitDetach), bmc.map(|_| ON), Some(Step::Untaint)],
+            PowerAction::Unfence => vec![(!self.now).then_some(AwaitDetach), bmc.map(|_| ON), Some(PowerStep::Untaint)],
             PowerAction::Provision => [AwaitSlot, NetworkBoot, ON, AwaitMachine, AwaitReady].map(Some).into(),
             PowerAction::Reinstall => {
                 [AwaitTurn, AwaitRemoval, OFF, NetworkBoot, ON, AwaitMachine, AwaitReady, AwaitReturn].map(Some).into()
@@ -305,10 +305,9 @@ impl RequestPower {
             // That removal waits for no canary, and may end before the reinstall's turn.
             (true, Some(_)) if conflict == Some(OpenWork::Removal) => Err(msg::reinstall_during_removal(name)),
             (true, Some(_)) if pool.install.os_image.is_empty() => Err(msg::wipe_without_os_image(&pool.name)),
-            (true, Some(node)) if !state.has_os_image(&pool.install.os_image, node) => Err(msg::os_image_missing(
-                &pool.install.os_image,
-                &muster_cluster::claim::word(&node.facts.architecture),
-            )),
+            (true, Some(node)) if !state.has_os_image(&pool.install.os_image, node) => {
+                Err(msg::os_image_missing(&pool.install.os_image, &muster_model::claim::word(&node.facts.architecture)))
+            }
             _ => Ok(Provision {
                 pool: pool.name.clone(),
                 trusts_boot_network: self.trusts_boot_network,
@@ -331,12 +330,12 @@ impl RequestPower {
     }
 }
 
-const ON: Step = Step::Switch(PowerState::On);
-const OFF: Step = Step::Switch(PowerState::Off);
+const ON: PowerStep = PowerStep::Switch(PowerState::On);
+const OFF: PowerStep = PowerStep::Switch(PowerState::Off);
 
 impl State {
     fn has_os_image(&self, name: &str, node: &Node) -> bool {
-        self.artifact(muster_cluster::artifact::ArtifactKind::OsImage, name, &node.facts.architecture).is_some()
+        self.artifact(muster_model::artifact::ArtifactKind::OsImage, name, &node.facts.architecture).is_some()
     }
 
     /// Changes the record of a machine, and drops it if it is then empty.

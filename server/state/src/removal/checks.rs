@@ -6,7 +6,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use muster_cluster::{
+use muster_model::{
     claim,
     condition::{ClusterCondition::EndpointReady, ConditionStatus},
 };

@@ -5,7 +5,7 @@ use std::{
     net::IpAddr,
 };
 
-use muster_cluster::maintenance::drain::DrainOptions;
+use muster_model::maintenance::drain::DrainOptions;
 use serde::{Deserialize, Serialize};
 
 use super::checks::{arithmetic, check_agent, has_etcd_key};

@@ -1,6 +1,6 @@
 //! The progress of a node's removal from its cluster.
 
-use muster_cluster::maintenance::drain::DrainOptions;
+use muster_model::maintenance::drain::DrainOptions;
 use serde::{Deserialize, Serialize};
 use strum::Display;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::restore::RestoreTarget;
+use muster_model::restore::RestoreTarget;
 use serde::{Deserialize, Serialize};
 
 use super::{RestoreAction, keys::NewKeys};

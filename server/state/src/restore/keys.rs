@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::ca_rotation::SigningKey;
+use muster_model::ca_rotation::SigningKey;
 use serde::{Deserialize, Serialize};
 
 use super::{commands::RestoreCluster, record::PendingKeys};

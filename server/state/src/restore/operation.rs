@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 
 use crate::{
     ClusterId, Refusal, State,

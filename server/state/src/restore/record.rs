@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{ca_rotation::SigningKey, configuration::encryption::Key, restore::RestoreTarget};
+use muster_model::{ca_rotation::SigningKey, configuration::encryption::Key, restore::RestoreTarget};
 use serde::{Deserialize, Serialize};
 use strum::Display;
 

@@ -1,6 +1,6 @@
 //! The changes to the records that each stage of a restore makes.
 
-use muster_cluster::{JobArgument, claim, configuration::difference::Component};
+use muster_model::{JobArgument, claim, configuration::difference::Component};
 
 use super::RestoreAction;
 use crate::{

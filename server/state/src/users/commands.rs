@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::names::check_user_name;
+use muster_model::names::check_user_name;
 use serde::{Deserialize, Serialize};
 
 use super::grants::Grant;

@@ -1,6 +1,6 @@
 //! Messages about users.
 
-use muster_cluster::names;
+use muster_model::names;
 
 use crate::message::messages;
 

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::{JobArgument, virtual_ip::FIELD};
+use muster_model::{JobArgument, virtual_ip::FIELD};
 use serde::{Deserialize, Serialize};
 
 use crate::{

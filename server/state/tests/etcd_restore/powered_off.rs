@@ -1,6 +1,6 @@
 //! Tests that removals and restores use the same evidence that a machine is running.
 
-use muster_cluster::condition::{ClusterCondition::ControllerManagerReady, ConditionStatus};
+use muster_model::condition::{ClusterCondition::ControllerManagerReady, ConditionStatus};
 use muster_state::{
     Digest, Refusal,
     command::{

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, fs};
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use muster_state::{
     CommandEnvelope, Refusal, Reply, State,
     record::{ClusterLock, CsrRecord, EtcdView},

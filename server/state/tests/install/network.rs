@@ -1,6 +1,6 @@
 //! Tests of `host.network`: its place in an install, and the addresses of joined nodes.
 
-use muster_cluster::{NamedNode, configuration::Settings};
+use muster_model::{NamedNode, configuration::Settings};
 use muster_state::record::{ClusterSpec, Generation};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Tests of the life cycle of the consent to wipe a disk.
 
-use muster_cluster::install::disk::DiskSelector;
+use muster_model::install::disk::DiskSelector;
 use muster_state::{
     command::{AdvanceInstall, RecordDisconnection, RecordRollback, Sweep},
     install::InstallAction,

@@ -1,6 +1,6 @@
 //! Tests of the upgrade of agents.
 
-use muster_cluster::{agent_release::SelfUpdate, artifact::ArtifactKind};
+use muster_model::{agent_release::SelfUpdate, artifact::ArtifactKind};
 use muster_state::{
     command::{StartRemoval, UpgradeAgents},
     operation::Kind,

@@ -1,6 +1,6 @@
 //! Tests of rolling out configuration generations.
 
-use muster_cluster::{NamedNode, configuration::Settings};
+use muster_model::{NamedNode, configuration::Settings};
 use muster_state::{maintenance::record::RolloutOptions, record::Generation};
 
 use super::*;
@@ -300,7 +300,7 @@ fn move_can_be_withdrawn_once_its_job_has_failed_which_ends_the_rollout() {
 
 #[test]
 fn join_that_exceeds_the_etcd_quota_starts_again_after_the_rollout_that_raises_it() {
-    use muster_cluster::condition::{ClusterCondition::EtcdSpaceAvailable, ConditionStatus::False};
+    use muster_model::condition::{ClusterCondition::EtcdSpaceAvailable, ConditionStatus::False};
     use muster_state::{command::Sweep, etcd::JOIN_QUOTA_TOO_SMALL};
 
     let mut fleet = configured();

@@ -1,6 +1,6 @@
 //! Tests of rolling out a new control plane endpoint.
 
-use muster_cluster::configuration::Settings;
+use muster_model::configuration::Settings;
 use muster_state::record::Generation;
 
 use super::configuration::{configured, pass};

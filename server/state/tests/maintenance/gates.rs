@@ -1,6 +1,6 @@
 //! Tests of the health gates and the drain options.
 
-use muster_cluster::maintenance::{gates::DaemonPod, seconds::Seconds};
+use muster_model::maintenance::{gates::DaemonPod, seconds::Seconds};
 use muster_state::command::AcceptEtcdData;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Tests of the health conditions and API server versions that block maintenance.
 
-use muster_cluster::condition::{
+use muster_model::condition::{
     ClusterCondition::{self, *},
     ConditionStatus::{self, False, NotApplicable, True, Unknown},
 };

@@ -1,7 +1,7 @@
 //! Tests of the check that precedes each change of a control plane's encryption keys.
 
-use muster_cluster::configuration::encryption::{Key, KeyFingerprint};
-use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
+use muster_model::configuration::encryption::{Key, KeyFingerprint};
+use muster_model::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 use muster_state::command::{AcceptEtcdData, KeyCheck, RecordKeyCheck};
 
 use super::configuration::{configured, with_verbosity};

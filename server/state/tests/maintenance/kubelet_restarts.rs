@@ -1,6 +1,6 @@
 //! Tests of an operation that runs one job on each node.
 
-use muster_cluster::facts::{Finding, KUBELET_DOWN};
+use muster_model::facts::{Finding, KUBELET_DOWN};
 use muster_state::operation::Kind;
 
 use super::*;

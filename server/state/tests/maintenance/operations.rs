@@ -1,6 +1,6 @@
 //! Tests of the outcomes of rollouts, drains and reboots.
 
-use muster_cluster::{
+use muster_model::{
     enums::Reboot,
     facts::Finding,
     maintenance::{drain::REBOOT_REQUIRED, seconds::Seconds},

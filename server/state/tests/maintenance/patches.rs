@@ -1,6 +1,6 @@
 //! Tests of OS updates.
 
-use muster_cluster::{
+use muster_model::{
     enums::{OsUpdates, SoftwareSource},
     maintenance::{
         patch::{Patch, PatchResult},

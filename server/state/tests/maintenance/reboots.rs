@@ -1,6 +1,6 @@
 //! Tests of drains and reboots, including diskless machines.
 
-use muster_cluster::{enums::Reboot, facts::Finding, maintenance::drain::REBOOT_REQUIRED};
+use muster_model::{enums::Reboot, facts::Finding, maintenance::drain::REBOOT_REQUIRED};
 use muster_state::{
     command::{ApproveNode, Enrol, RemoveNode},
     facts::Facts,

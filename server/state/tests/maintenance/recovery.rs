@@ -1,6 +1,6 @@
 //! Tests of repairing and rebooting control planes that are down.
 
-use muster_cluster::{configuration::difference::Difference, job::UndrainedReboot};
+use muster_model::{configuration::difference::Difference, job::UndrainedReboot};
 use muster_state::{maintenance::record::RolloutOptions, record::LinkCondition};
 
 use super::configuration::{configured, with_verbosity};

@@ -4,7 +4,7 @@ mod histories;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::job::RemovalMode;
+use muster_model::job::RemovalMode;
 use muster_state::{
     command::{
         ApproveNode, EtcdObserved, EvaluatePreflight, LockNode, ObserveEtcd, ObserveNodes, RecordNodeDeletion,

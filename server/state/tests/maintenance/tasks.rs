@@ -1,6 +1,6 @@
 //! Tests of the findings of joined nodes, and of the tasks that fix them.
 
-use muster_cluster::facts::{FOREIGN_CA, Finding, KUBELET_CERTIFICATE};
+use muster_model::facts::{FOREIGN_CA, Finding, KUBELET_CERTIFICATE};
 use muster_state::command::{IssueKubeletCertificate, LockNode, ObserveNodes};
 use muster_state::record::ApiNode;
 
@@ -120,7 +120,7 @@ fn findings_include_a_kubelet_that_is_too_new_and_omit_ignored_checks() {
 
 #[test]
 fn worker_of_an_idle_cluster_imports_a_changed_bundle_and_reports_a_failure() {
-    use muster_cluster::{enums::SoftwareSource, install::Install};
+    use muster_model::{enums::SoftwareSource, install::Install};
     let mut fleet = Fleet::new();
     fleet.world.done(crate::artifacts::add(crate::artifacts::bundle(OLD)));
     fleet.configure(|spec| {

@@ -1,6 +1,6 @@
 //! Tests of a pool's `maxFailed`.
 
-use muster_cluster::agent_release::SelfUpdate;
+use muster_model::agent_release::SelfUpdate;
 use muster_state::{command::UpgradeAgents, operation::Kind};
 
 use super::patches::{LIBC, downloaded};

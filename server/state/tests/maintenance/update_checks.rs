@@ -1,6 +1,6 @@
 //! Tests of the `check-update` jobs that are started when an upgrade is planned.
 
-use muster_cluster::{artifact::FROM_SERVERS, enums::SoftwareSource, maintenance::upgrade::NamedFile};
+use muster_model::{artifact::FROM_SERVERS, enums::SoftwareSource, maintenance::upgrade::NamedFile};
 use muster_state::command::CheckUpdate;
 
 use super::*;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use muster_primitives::planted::{Bug, is_planted};
+use muster_planted_bugs::{Bug, is_planted};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Committed, Counters, Done, Operation, Records};

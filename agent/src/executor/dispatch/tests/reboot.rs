@@ -1,6 +1,6 @@
 //! Tests for the reboot job and for detecting that a reboot is required.
 
-use muster_cluster::maintenance::drain::REBOOT_REQUIRED;
+use muster_model::maintenance::drain::REBOOT_REQUIRED;
 
 use super::*;
 use crate::jobs::kubeadm::caches::NeedsRestartingCache;

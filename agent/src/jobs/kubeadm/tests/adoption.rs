@@ -1,7 +1,7 @@
 //! Tests for machines that already run a Node.
 
-use muster_cluster::configuration::APPLIED_PATH;
-use muster_cluster::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
+use muster_model::configuration::APPLIED_PATH;
+use muster_model::facts::{CLUSTER_MEMBER, MEMBER_MISMATCH};
 use rcgen::{Certificate, CertificateParams, DnType, KeyPair};
 
 use super::failures::run_with;

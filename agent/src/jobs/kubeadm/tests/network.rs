@@ -3,8 +3,8 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use muster_cluster::Cause;
-use muster_cluster::requirements::Stage;
+use muster_model::Cause;
+use muster_model::requirements::Stage;
 use strum::VariantArray as _;
 
 use super::*;

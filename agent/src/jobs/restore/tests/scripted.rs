@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{LazyLock, Mutex, MutexGuard};
 
-use muster_cluster::JobArgument;
-use muster_cluster::restore::SnapshotInfo;
+use muster_model::JobArgument;
+use muster_model::restore::SnapshotInfo;
 use zeroize::Zeroizing;
 
 use super::*;
 use crate::clients::ClusterHost;
 use crate::clients::etcd::EtcdError;
-use crate::host::{Entry, EntryKind, Exit, ImageState, Machine, OnLine, Output, PodProcess, Volume};
+use crate::host::{Entry, EntryKind, Exit, ImageState, OnLine, Output, PodProcess, RealHost, Volume};
 use crate::instruction::{Key, Mode, Payload, PayloadFile};
 use crate::jobs::etcd_backup::Downloaded;
 use crate::jobs::kubeadm::kubelet_certificate::CURRENT;
@@ -147,7 +147,7 @@ pub(super) struct State {
 
 pub(super) struct TestHost {
     pub(super) root: tempfile::TempDir,
-    pub(super) machine: Machine,
+    pub(super) machine: RealHost,
     state: Mutex<State>,
 }
 
@@ -166,7 +166,7 @@ impl TestHost {
             writes_left: None,
             etcdutl: None,
         };
-        Arc::new(Self { machine: Machine::new(root.path().to_owned(), "", String::new()), root, state: state.into() })
+        Arc::new(Self { machine: RealHost::new(root.path().to_owned(), "", String::new()), root, state: state.into() })
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {

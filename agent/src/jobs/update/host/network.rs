@@ -14,8 +14,8 @@ mod routes;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::host::network::{SECTIONS, devices};
+use muster_model::Cause;
+use muster_model::host::network::{SECTIONS, devices};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::Cause;
-use muster_cluster::host::{HostConfiguration, Registry, certificates, split_url};
 use muster_dial::Egress;
+use muster_model::Cause;
+use muster_model::host::{HostConfiguration, Registry, certificates, split_url};
 use muster_trust::{Anchor, Pin, VerifyError};
 use tokio::time::timeout;
 

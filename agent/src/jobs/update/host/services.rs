@@ -1,6 +1,6 @@
 //! Configures the proxy, the trust store, the time service and the SSH server, each with its own drop-in.
 
-use muster_cluster::host::{HostConfiguration, certificates, split_url};
+use muster_model::host::{HostConfiguration, certificates, split_url};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{Convergence, Direction, File, cannot_apply};

@@ -1,6 +1,6 @@
 //! Loads the kernel modules and sets the sysctls that a node needs, now and at each boot.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use crate::host::content::read_text;
 use crate::jobs::configuration::host::{read_sysctl, sysctl_path};

@@ -1,7 +1,7 @@
 //! Installs packages from the machine's own repositories, for `software: packages`: containerd, runc,
 //! and what the Kubernetes packages depend on.
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use super::{APT, CACHE, DEBIAN_VERSION, DNF_CACHE, Manager, NONINTERACTIVE_ENV};
 use crate::instruction::JobKind;

@@ -5,9 +5,9 @@
 //! different signing keys. A first installation with dnf or zypper adds the machine's repositories,
 //! for the packages' dependencies.
 
-use muster_cluster::Cause;
-use muster_cluster::maintenance::upgrade::NamedFile;
-use muster_cluster::release::repository::{SigningKey, expand};
+use muster_model::Cause;
+use muster_model::maintenance::upgrade::NamedFile;
+use muster_model::release::repository::{SigningKey, expand};
 
 use super::Manager;
 use crate::instruction::JobKind;

@@ -1,8 +1,8 @@
 //! Plans the files that a node needs for one revision of its cluster's PKI, apart from leaf certificates.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::Cause;
-use muster_cluster::ca_rotation::{PkiUpdate, REVISIONS_PATH, Revisions, SigningKey, UPDATE_PATH};
+use muster_model::Cause;
+use muster_model::ca_rotation::{PkiUpdate, REVISIONS_PATH, Revisions, SigningKey, UPDATE_PATH};
 use muster_trust::snapshot::share_public_key;
 use zeroize::Zeroizing;
 

@@ -1,7 +1,7 @@
 //! Generates containerd's configuration, and checks an unmanaged one.
 
-use muster_cluster::Cause;
-use muster_cluster::release::minor;
+use muster_model::Cause;
+use muster_model::release::minor;
 use serde_json::Value;
 
 use super::{CNI_DIR, Runtime, RuntimeChange, SOCKET, STAGED_CONTAINERD};

@@ -1,11 +1,11 @@
 //! Tests for configuration changes, local changes and the drift report.
 
-use muster_cluster::configuration::config_map::{ConfigMapChange, Flag};
-use muster_cluster::configuration::encryption::Key;
-use muster_cluster::configuration::{
+use muster_model::configuration::config_map::{ConfigMapChange, Flag};
+use muster_model::configuration::encryption::Key;
+use muster_model::configuration::{
     APPLIED_PATH, CHANGE_PATH, ConfigurationChange, DEFAULT_PATCHES, NodeConfiguration, POOL_PATCH, Part,
 };
-use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
+use muster_model::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 use serde_json::json;
 use zeroize::Zeroizing;
 

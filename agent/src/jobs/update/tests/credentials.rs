@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use muster_cluster::certificates::RenewalSettings;
+use muster_model::certificates::RenewalSettings;
 
 use super::configuration_changes::{Generation, mk_adopted, take_signals};
 use super::scripted::{mk_certificate, mk_kubeconfig};

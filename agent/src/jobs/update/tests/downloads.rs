@@ -1,6 +1,6 @@
 //! Tests for downloads, the package repository of the cluster file, and the `check-update` job.
 
-use muster_cluster::release::repository::{PackageRepository, SigningKey};
+use muster_model::release::repository::{PackageRepository, SigningKey};
 
 use super::*;
 use crate::jobs::update::binaries;

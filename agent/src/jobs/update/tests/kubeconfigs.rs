@@ -1,6 +1,6 @@
 //! Tests for switching a node to another control plane endpoint.
 
-use muster_cluster::configuration::{CHANGE_PATH, ConfigurationChange, NodeConfiguration};
+use muster_model::configuration::{CHANGE_PATH, ConfigurationChange, NodeConfiguration};
 use serde_json::json;
 use zeroize::Zeroizing;
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::artifact::{self, FROM_SERVERS};
-use muster_cluster::enums::SoftwareSource;
-use muster_cluster::release::repository::PackageRepository;
+use muster_model::artifact::{self, FROM_SERVERS};
+use muster_model::enums::SoftwareSource;
+use muster_model::release::repository::PackageRepository;
 
 use super::stock_machine::{CONFIG, SOCKET, StockMachine};
 use super::*;

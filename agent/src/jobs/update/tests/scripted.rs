@@ -9,8 +9,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use muster_cluster::Cause;
-use muster_cluster::etcd::{EtcdReport, MemberReport, MemberStatus};
+use muster_model::Cause;
+use muster_model::etcd::{EtcdReport, MemberReport, MemberStatus};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 

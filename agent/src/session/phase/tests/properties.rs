@@ -65,7 +65,7 @@ impl World {
     fn instruction(&self) -> Instruction {
         let step = |(id, kind): (&str, JobKind)| {
             let done = self.recorded.contains(&key(self.attempt, id));
-            Step { done, ..mk_step(id, kind) }
+            AssignedJob { done, ..mk_step(id, kind) }
         };
         Instruction { hold: self.hold, ..mk_instruction(self.attempt, STEPS.map(step).to_vec()) }
     }

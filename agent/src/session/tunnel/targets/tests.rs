@@ -1,12 +1,12 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::host::Machine;
+use crate::host::RealHost;
 use crate::jobs::kubeadm::traces::KUBELET_SOCKET;
 
 fn machine() -> (Kubeadm, tempfile::TempDir) {
     let root = tempfile::tempdir().unwrap();
-    (Kubeadm::new(Arc::new(Machine::new(root.path().to_owned(), "", String::new()))), root)
+    (Kubeadm::new(Arc::new(RealHost::new(root.path().to_owned(), "", String::new()))), root)
 }
 
 fn write(kubeadm: &Kubeadm, path: &str, content: &str) {

@@ -7,8 +7,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use muster_cluster::{ClusterSpec, release::EtcdStep};
 use muster_kubeadm::{addons::image::Reference, version::KubernetesVersion};
+use muster_model::{ClusterSpec, release::EtcdStep};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 

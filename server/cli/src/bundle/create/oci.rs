@@ -11,8 +11,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use muster_cluster::artifact::is_sha256;
 use muster_kubeadm::addons::image::Reference;
+use muster_model::artifact::is_sha256;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 

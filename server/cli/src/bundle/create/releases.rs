@@ -1,7 +1,7 @@
 //! The locations of upstream's release files and of their checksums.
 
 use clap::ValueEnum as _;
-use muster_cluster::{artifact, release::parse_version};
+use muster_model::{artifact, release::parse_version};
 
 use super::{Architecture, Args, failed};
 use crate::exit::{Exit, Failure};

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Parser;
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 

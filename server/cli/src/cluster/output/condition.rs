@@ -8,7 +8,7 @@ use crate::show::{Fields, is_failing, is_healthy, is_rolling_out};
 
 /// Formats a condition as `DNSReady is False (NoEndpoints)`, safe for a terminal.
 pub(crate) fn condition_summary(condition: &Condition) -> String {
-    plain(&muster_verdict::show::condition_summary(condition))
+    plain(&muster_health::show::condition_summary(condition))
 }
 
 /// Summarizes a cluster's conditions as `Healthy`, or as the first unhealthy condition, such as

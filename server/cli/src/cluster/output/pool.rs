@@ -2,7 +2,7 @@
 //! time.
 
 use jiff::Timestamp;
-use muster_cluster::{Admission, Pool};
+use muster_model::{Admission, Pool};
 use muster_proto::admin::v1::{Cluster, ClusterLock};
 use serde::Serialize;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use muster_cluster::Facts;
+use muster_model::Facts;
 use muster_proto::admin::v1::{Cluster, ClusterLock, EtcdSnapshot, Event, Job, Kind, Node, Server, Token, put};
 use serde::Serialize;
 
@@ -172,7 +172,7 @@ impl Item for Token {
 
     /// Returns the labels that a machine must report to use the token.
     fn labels(&self) -> BTreeMap<String, String> {
-        muster_cluster::Selector::from_terms(&self.selector).map(|selector| selector.labels).unwrap_or_default()
+        muster_model::Selector::from_terms(&self.selector).map(|selector| selector.labels).unwrap_or_default()
     }
 }
 

@@ -72,7 +72,7 @@ async fn invalid_arguments_are_rejected_before_calling_server() {
 
 #[tokio::test]
 async fn bulk_adoption_skips_machines_that_do_not_already_run_their_approved_kubernetes_node() {
-    use muster_cluster::facts::{CLUSTER_MEMBER, Finding, MEMBER_MISMATCH, Preflight};
+    use muster_model::facts::{CLUSTER_MEMBER, Finding, MEMBER_MISMATCH, Preflight};
     let mut world = mk_world();
     for (id, check) in [("b1", CLUSTER_MEMBER), ("b2", MEMBER_MISMATCH), ("b3", "Swap")] {
         let findings = vec![Finding { check: check.into(), message: format!("reported {check}"), fatal: true }];

@@ -1,15 +1,15 @@
 //! Tests of inventory import and batch approval.
 
-use muster_cluster::{ClusterSpec, Pool, Role};
+use muster_model::{ClusterSpec, Pool, Role};
 use muster_proto::admin::v1::ApplyClusterResponse;
 
 use super::*;
 
 fn mk_rack() -> World {
     let mut pool = Pool::new("w", Role::Worker);
-    pool.nodes.push(muster_cluster::NamedNode {
+    pool.nodes.push(muster_model::NamedNode {
         address: "192.0.2.12".into(),
-        ..muster_cluster::NamedNode::new("w1".to_owned().try_into().unwrap())
+        ..muster_model::NamedNode::new("w1".to_owned().try_into().unwrap())
     });
     let spec = ClusterSpec { name: "prod".into(), pools: vec![pool], ..ClusterSpec::default() };
     let cluster = Cluster { spec: Some((&spec).into()), ..mk_cluster("prod") };
@@ -51,7 +51,7 @@ async fn approving_by_inventory_skips_machines_that_are_not_listed_in_the_cluste
 
 #[tokio::test]
 async fn workers_that_enrol_again_can_be_approved_under_their_previous_names() {
-    let facts = |serial: &str| muster_cluster::Facts { serial: serial.into(), ..Default::default() };
+    let facts = |serial: &str| muster_model::Facts { serial: serial.into(), ..Default::default() };
     let of = |id: &str, name: &str, phase: &str, serial: &str| Node {
         cluster: "prod".into(),
         pool: "w".into(),

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
 };
 
 use super::*;
-use muster_verdict::testing::{mk_condition, mk_conditions};
+use muster_health::testing::{mk_condition, mk_conditions};
 
 const FILE: &str = "
 apiVersion: muster/v1

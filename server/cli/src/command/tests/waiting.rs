@@ -3,7 +3,7 @@
 use muster_proto::admin::v1::condition::Status::{False, True};
 
 use super::*;
-use muster_verdict::testing::{mk_condition, mk_conditions};
+use muster_health::testing::{mk_condition, mk_conditions};
 
 #[tokio::test]
 async fn wait_returns_immediately_if_condition_already_holds() {

@@ -4,7 +4,7 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use maud::{Markup, html};
-use muster_cluster::condition::NodeCondition;
+use muster_model::condition::NodeCondition;
 use muster_proto::admin::v1::{Cluster, Node, node_maintenance::Step};
 
 use super::layout::{self, Section};
@@ -160,7 +160,7 @@ pub(super) fn node_actions(view: &View<'_>, node: &Node) -> Markup {
 }
 
 pub(super) fn is_control_plane(node: &Node) -> bool {
-    node.role == muster_cluster::Role::ControlPlane.word()
+    node.role == muster_model::Role::ControlPlane.word()
 }
 
 fn machines(view: &View<'_>, cluster: &str, all: &[&Node]) -> Markup {

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use axum::extract::{Path, Query};
 use axum::response::{IntoResponse, Response};
 use maud::html;
-use muster_cluster::unit_log::{LINES_MAX, Unit};
+use muster_model::unit_log::{LINES_MAX, Unit};
 use muster_proto::admin::v1::{LogLine, ReadUnitLogRequest};
 use serde::Deserialize;
 use strum::VariantArray as _;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
-use muster_cluster::enums::OsUpdates;
+use muster_model::enums::OsUpdates;
 use muster_proto::admin::v1::Node;
 use muster_proto::enrolment::v1::Phase;
 use serde::{Deserialize, Serialize};

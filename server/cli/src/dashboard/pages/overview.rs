@@ -1,7 +1,7 @@
 //! The overview and the list of clusters.
 
 use maud::{Markup, html};
-use muster_cluster::Role;
+use muster_model::Role;
 use muster_proto::admin::v1::Cluster;
 
 use super::layout::{self, Section};

@@ -7,7 +7,7 @@ use muster_proto::admin::v1::{
 
 use super::*;
 use crate::dashboard::actions::Action;
-use muster_verdict::testing::{mk_condition, mk_conditions};
+use muster_health::testing::{mk_condition, mk_conditions};
 
 fn mk_joined(number: usize, step: Step) -> Node {
     Node {

@@ -1,6 +1,6 @@
 //! Tests of the machine table.
 
-use muster_cluster::Preflight;
+use muster_model::Preflight;
 
 use super::*;
 

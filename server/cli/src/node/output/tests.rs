@@ -1,6 +1,6 @@
 //! Tests of node tables and descriptions.
 
-use muster_cluster::facts::Dropped;
+use muster_model::facts::Dropped;
 use muster_proto::admin::v1::{
     Disconnection, Event, LastFailure, PhaseTime, disconnection::Cause as DisconnectCause, event,
 };

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use muster_cluster::names::check_subdomain;
+use muster_model::names::check_subdomain;
 
 /// Checks whether `text` is an image repository: a registry with an optional port and path
 /// (`ReferenceRegexp` of github.com/distribution/reference).

@@ -1,6 +1,6 @@
 //! Test inputs that populate every field.
 
-use muster_cluster::{KeyAlgorithm, KubeadmFields};
+use muster_model::{KeyAlgorithm, KubeadmFields};
 use serde_json::json;
 use std::time::Duration;
 

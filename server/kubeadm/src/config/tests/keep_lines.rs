@@ -1,7 +1,7 @@
 //! Checks that the YAML that Muster suggests for preserving manual changes is valid in a cluster
 //! file.
 
-use muster_cluster::configuration::{
+use muster_model::configuration::{
     Settings,
     difference::{Component, Difference, Document, keep_lines},
 };

@@ -1,6 +1,6 @@
 //! Tests of vendor version suffixes, and of generated specs against a real kubeadm binary.
 
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use proptest::{prelude::*, sample::select, strategy::ValueTree as _, test_runner::TestRunner};
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! Tests of mutating RPCs: idempotency, error reasons and dry runs.
 
-use muster_cluster::ClusterSpec;
+use muster_model::ClusterSpec;
 use muster_proto::admin::services::*;
 use muster_proto::admin::v1::{
     CreateClusterRequest, CreateJoinCommandRequest, CreateTokenRequest, GetStatusRequest, ImportClusterRequest,

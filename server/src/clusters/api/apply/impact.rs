@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::{Labelling, NamedNodes, ProviderId};
+use muster_model::{Labelling, NamedNodes, ProviderId};
 use muster_state::{
     State,
     record::{Cluster, ClusterSpec, Placement, TokenStatus},

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_kubeadm::rollout::effect;
+use muster_model::{
     configuration::encryption::Key,
     release::{Release, VersionNumbers},
 };
-use muster_kubeadm::rollout::effect;
 use muster_proto::admin::v1::RolloutPlan as WirePlan;
 use muster_state::{
     command::{StartRollout, UpdateCluster},
@@ -109,7 +109,7 @@ pub(super) fn changes(
     plan: Option<&WirePlan>,
 ) -> Vec<String> {
     let mut lines = cluster.spec.changes(new);
-    lines.extend(changed_files.iter().map(|key| match key.strip_prefix(muster_cluster::host::KEY_PREFIX) {
+    lines.extend(changed_files.iter().map(|key| match key.strip_prefix(muster_model::host::KEY_PREFIX) {
         Some(path) => format!("spec.host: the content of {path} has changed"),
         None => format!("spec.files[{key}]: the content has changed"),
     }));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use muster_cluster::{claim, virtual_ip::FIELD};
+use muster_model::{claim, virtual_ip::FIELD};
 use muster_state::{
     JobId, State,
     command::CheckVirtualIp,

@@ -19,7 +19,7 @@ mod restore;
 mod rules;
 mod user;
 
-use muster_cluster::condition::ConditionStatus;
+use muster_model::condition::ConditionStatus;
 use muster_proto::admin::v1::rotate_cluster_ca_request::Mode;
 use muster_secrets::seal::{DataKey, Sealer};
 use muster_state::{

@@ -1,6 +1,6 @@
 //! Tests that preflight checks use the settings of the node's cluster.
 
-use muster_cluster::{
+use muster_model::{
     Requirements,
     requirements::{NOT_CHECKED, Stage},
 };

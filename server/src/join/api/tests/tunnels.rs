@@ -67,7 +67,7 @@ async fn tunnel_is_accepted_only_from_an_unlocked_node_that_is_a_joined_control_
     }
     join(server, &worker, JobKind::JoinWorker, Some(token)).await;
     assert!(is_refused(&workers_peer).await, "it is a worker");
-    let unit = muster_cluster::unit_log::Unit::Kubelet;
+    let unit = muster_model::unit_log::Unit::Kubelet;
     store.propose(muster_state::command::ReadUnitLog { node: worker.clone(), unit }).await.unwrap();
     assert!(!is_refused(&workers_peer).await, "its log was requested");
     assert!(!store.read(|state| state.nodes[&worker].offers_tunnel()), "it is still no route to the cluster");

@@ -1,4 +1,4 @@
-use muster_cluster::etcd::MemberStatus;
+use muster_model::etcd::MemberStatus;
 
 use super::*;
 use crate::kubernetes::{
@@ -70,7 +70,7 @@ fn error_of_a_member_that_crashes_replaces_the_earlier_report_of_its_outage() {
 
 #[test]
 fn database_is_compared_with_the_quota_that_a_new_control_plane_would_get() {
-    let space = |db_bytes: u64, change: fn(&mut muster_cluster::configuration::Settings)| {
+    let space = |db_bytes: u64, change: fn(&mut muster_model::configuration::Settings)| {
         let report = mk_report(|it| (status(it, 0).db_bytes, status(it, 0).quota_bytes) = (db_bytes, 8 << 30));
         evaluate(&report, |cluster| change(&mut cluster.configuration.published.settings)).remove(3)
     };

@@ -5,7 +5,7 @@ use k8s_openapi::{
     api::core::v1::Node,
     apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta, Time},
 };
-use muster_cluster::maintenance::drain::CORDONED_BY;
+use muster_model::maintenance::drain::CORDONED_BY;
 use serde_json::{Value, json};
 
 use crate::kubernetes::http_calls::or_empty;

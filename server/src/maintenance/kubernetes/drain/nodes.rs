@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kube::{Client, core::PartialObjectMeta};
-use muster_cluster::claim::clip_to;
+use muster_model::claim::clip_to;
 use muster_state::limits::CLAIM_MAX;
 use parking_lot::Mutex;
 use tokio::time::Instant;

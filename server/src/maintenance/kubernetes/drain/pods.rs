@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Node, Pod};
 use kube::ResourceExt as _;
-use muster_cluster::maintenance::drain::{DrainOptions, Obstacle};
+use muster_model::maintenance::drain::{DrainOptions, Obstacle};
 
 use super::cordon;
 use crate::kubernetes::http_calls::{JsonResponse, full_name, since_epoch};

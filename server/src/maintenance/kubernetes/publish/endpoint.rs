@@ -3,12 +3,12 @@
 
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::Client;
-use muster_cluster::configuration::{Settings, config_map::ConfigMapChange};
 use muster_kubeadm::{
     discovery::{self, CLUSTER_INFO, CLUSTER_INFO_KEY, CLUSTER_INFO_NAMESPACE},
     jws,
     token::BootstrapToken,
 };
+use muster_model::configuration::{Settings, config_map::ConfigMapChange};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 

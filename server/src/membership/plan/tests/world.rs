@@ -15,7 +15,7 @@ use muster_state::{
 };
 use sha2::{Digest as _, Sha256};
 
-use super::super::{Step, View, plan};
+use super::super::{MembershipStep, View, plan};
 use crate::fleet::create;
 use crate::{
     servers::remove::VOTER_UNREACHABLE_AFTER_MS,
@@ -75,13 +75,13 @@ impl World {
         for id in ids.into_iter().skip(1) {
             world.joined(id);
             world.done(PromoteServer { server: id });
-            world.take(&Step::DistributeDataKeys(id));
+            world.take(&MembershipStep::DistributeDataKeys(id));
         }
-        world.take(&Step::ChangeVoters(ids.into_iter().collect()));
+        world.take(&MembershipStep::ChangeVoters(ids.into_iter().collect()));
         world
     }
 
-    pub(super) fn plan(&self) -> Vec<Step> {
+    pub(super) fn plan(&self) -> Vec<MembershipStep> {
         let Self { state, status, caught_up, certified, has_keys, .. } = self;
         plan(View { state, status, caught_up, certified, has_keys: *has_keys })
     }
@@ -151,7 +151,7 @@ impl World {
     /// Adds a learner that has been approved and has started.
     pub(super) fn joined(&mut self, server: u64) {
         self.approved(server);
-        self.take(&Step::AddLearner { server, address: address(server) });
+        self.take(&MembershipStep::AddLearner { server, address: address(server) });
         self.register(server);
     }
 
@@ -196,33 +196,33 @@ impl World {
 
     /// Runs a step as Raft and the state store would. A step that they would reject changes
     /// nothing.
-    pub(super) fn take(&mut self, step: &Step) {
+    pub(super) fn take(&mut self, step: &MembershipStep) {
         match step {
-            Step::FinishJoint => self.status.joint = false,
-            Step::TransferLeadership { to } => self.transfer_leadership(*to),
-            Step::AddLearner { server, address } => {
+            MembershipStep::FinishJoint => self.status.joint = false,
+            MembershipStep::TransferLeadership { to } => self.transfer_leadership(*to),
+            MembershipStep::AddLearner { server, address } => {
                 let (id, mut member) = mk_member(*server, false, Some(0), Some(10));
                 member.peer.address.clone_from(address);
                 self.status.members.entry(id).or_insert(member);
             }
-            Step::SetAddress { server, address } => {
+            MembershipStep::SetAddress { server, address } => {
                 let member = self.status.members.get_mut(server);
                 member.into_iter().for_each(|member| member.peer.address.clone_from(address));
             }
-            Step::ChangeVoters(voters) => self.change_voters(voters),
-            Step::RemoveMember(server) => {
+            MembershipStep::ChangeVoters(voters) => self.change_voters(voters),
+            MembershipStep::RemoveMember(server) => {
                 if self.status.members.get(server).is_some_and(|member| !member.voter) {
                     self.status.members.remove(server);
                 }
             }
-            Step::DistributeDataKeys(server) => {
+            MembershipStep::DistributeDataKeys(server) => {
                 let epochs = self.state.fleet.iter().flat_map(|fleet| fleet.epochs.keys());
                 let keys: BTreeMap<u32, Bytes> = epochs.map(|epoch| (*epoch, Bytes(vec![2]))).collect();
                 let _ = self.state.apply_command(NOW_MS, DistributeDataKeys { server: *server, keys });
                 // With the data keys, the server issues itself a voter's certificate.
                 self.certified.insert(*server);
             }
-            Step::ResealSecrets => {
+            MembershipStep::ResealSecrets => {
                 let epoch = self.state.fleet.as_ref().map_or(0, |fleet| fleet.epoch);
                 let old = self.state.secrets().filter(|(_, secret)| secret.sealed.epoch < epoch);
                 let resealed = old.map(|(name, secret)| Resealed {
@@ -233,8 +233,8 @@ impl World {
                 let secrets = resealed.collect();
                 let _ = self.state.apply_command(NOW_MS, ResealSecrets { secrets });
             }
-            Step::EndEpoch(epoch) => drop(self.state.apply_command(NOW_MS, EndEpoch { epoch: *epoch })),
-            Step::StartEpoch => {
+            MembershipStep::EndEpoch(epoch) => drop(self.state.apply_command(NOW_MS, EndEpoch { epoch: *epoch })),
+            MembershipStep::StartEpoch => {
                 let epoch = self.state.fleet.as_ref().unwrap().epoch + 1;
                 let holders = self.state.epoch_holders();
                 // The real operation makes the same check.
@@ -270,7 +270,7 @@ impl World {
 
     /// Runs a planned, possibly stale, step and checks the invariants of every step.
     #[track_caller]
-    pub(super) fn take_checked(&mut self, step: &Step) {
+    pub(super) fn take_checked(&mut self, step: &MembershipStep) {
         let epoch = self.state.fleet.as_ref().unwrap().epoch;
         self.take(step);
         if self.state.fleet.as_ref().unwrap().epoch > epoch {

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::host::{is_host_field, network::placeholder};
+use muster_model::host::{is_host_field, network::placeholder};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 

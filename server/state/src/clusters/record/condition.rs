@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use muster_cluster::condition::{CRASH_LOOPING, ClusterCondition, ConditionStatus};
+use muster_model::condition::{CRASH_LOOPING, ClusterCondition, ConditionStatus};
 use serde::{Deserialize, Serialize};
 
 use crate::limits;

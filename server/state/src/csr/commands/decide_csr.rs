@@ -33,7 +33,7 @@ impl DecideCsr {
     pub(crate) fn apply(self, state: &mut State, context: Context) -> Result<CsrDecision, Refusal> {
         let cluster = state.cluster(&self.cluster)?.id.clone();
         // Validate the name, because it appears in shell commands that users paste.
-        muster_cluster::names::check_subdomain(&self.name)
+        muster_model::names::check_subdomain(&self.name)
             .map_err(|_| Refusal::invalid("name", msg::invalid_subdomain(&self.name)))?;
         if self.uid.is_empty() || self.uid.len() > limits::CLAIM_MAX {
             return Err(Refusal::invalid("uid", msg::invalid_csr_uid()));

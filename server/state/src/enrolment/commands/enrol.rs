@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use muster_cluster::claim;
+use muster_model::claim;
 use serde::{Deserialize, Serialize};
 
 mod admission;

@@ -1,4 +1,4 @@
-use muster_cluster::{claim, maintenance::patch::PatchResult};
+use muster_model::{claim, maintenance::patch::PatchResult};
 use serde::{Deserialize, Serialize};
 
 mod failed;

@@ -2,7 +2,7 @@ mod start_job;
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     job::JobArgument,
     release::{EtcdStep, EtcdVerdict, VersionNumbers},
 };

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use muster_cluster::{
+use muster_model::{
     JobArgument, claim,
     maintenance::upgrade::Target,
     release::{Release, VersionNumbers, repository::PackageRepository},

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     enums::OsUpdates,
     maintenance::{drain::DrainOptions, upgrade::Target},
 };

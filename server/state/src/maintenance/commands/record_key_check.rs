@@ -1,4 +1,4 @@
-use muster_cluster::{configuration::encryption::Key, maintenance::upgrade::CLEARED_KEYS_VALID_MS};
+use muster_model::{configuration::encryption::Key, maintenance::upgrade::CLEARED_KEYS_VALID_MS};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -1,4 +1,4 @@
-use muster_cluster::{claim, release::Release};
+use muster_model::{claim, release::Release};
 use serde::{Deserialize, Serialize};
 
 use super::advance_maintenance::enter_stage;

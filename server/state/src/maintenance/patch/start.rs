@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::{
+use muster_model::{
     artifact::{ArtifactKind, CONTAINERD, RUNC},
     enums::{OsUpdates, SoftwareSource},
     maintenance::{drain::DrainOptions, patch::Patch, upgrade::Target},

@@ -167,7 +167,7 @@ pub(super) fn check_sealing_key(key: &Bytes) -> Result<(), Refusal> {
 /// Checks that addresses contain only a host and a port, because they are used in shell commands
 /// and boot scripts.
 pub(super) fn check_addresses(address: &str, urls: &ServerUrls) -> Result<(), Refusal> {
-    let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_cluster::names::is_host_and_port(text);
+    let is_fit = |text: &str| text.len() <= limits::CLAIM_MAX && muster_model::names::is_host_and_port(text);
     if !is_fit(address) {
         return Err(Refusal::invalid("peer_address", msg::invalid_host_port()));
     }

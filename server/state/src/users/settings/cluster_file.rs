@@ -6,7 +6,7 @@ use base64::{
     Engine as _,
     engine::general_purpose::{STANDARD, STANDARD_NO_PAD},
 };
-use muster_cluster::{
+use muster_model::{
     ClusterSpec,
     configuration::{self, config_map::flags, files::STORED_SOURCE},
     host::{HostLayers, HostSettings},

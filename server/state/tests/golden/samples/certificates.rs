@@ -1,6 +1,6 @@
 //! Samples for control plane certificates.
 
-use muster_cluster::ca_rotation::SigningKey;
+use muster_model::ca_rotation::SigningKey;
 use muster_state::{
     CommandEnvelope, Reply,
     ca_rotation::record::{KeyPair, RotationOptions, RotationPass},

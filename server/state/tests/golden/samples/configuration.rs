@@ -1,6 +1,6 @@
 //! Samples for configuration generations.
 
-use muster_cluster::configuration::{
+use muster_model::configuration::{
     FileVersion, LocalSettings, Settings,
     config_map::Flag,
     difference::{Component, Difference, Kind},

@@ -1,6 +1,6 @@
 //! Samples for drift correction and for tracking a cluster's Kubernetes version.
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use muster_state::{
     CommandEnvelope, JobId, Reply,
     command::{RecordClusterVersion, RecordDriftCheck},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use muster_cluster::condition::{ClusterCondition, ConditionStatus};
+use muster_model::condition::{ClusterCondition, ConditionStatus};
 use muster_state::{
     CommandEnvelope, Reply,
     command::{

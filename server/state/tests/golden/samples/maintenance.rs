@@ -1,12 +1,12 @@
 //! Samples for Kubernetes upgrades, drains and reboots.
 
-use muster_cluster::maintenance::{
+use muster_model::maintenance::{
     drain::{Drain, DrainOptions, Drained, DrainedNode, PodsLeft},
     gates::NodeCheck,
     seconds::Seconds,
     upgrade::{EtcdStatus, Inspection, NamedFile},
 };
-use muster_cluster::release::{
+use muster_model::release::{
     Release,
     repository::{PackageRepository, SigningKey},
 };
@@ -60,7 +60,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
     let check_address = muster_state::command::CheckVirtualIp { cluster: "c1".into(), address, endpoint };
     let wipe =
         muster_state::command::WipeDisk { node: "n1".into(), disks: ["naa.5002".into()].into(), facts_revision: 2 };
-    let os = muster_cluster::JobArgument::OsInstall(Box::default());
+    let os = muster_model::JobArgument::OsInstall(Box::default());
     let install = muster_state::install::InstallAction::Open(muster_state::record::JobKind::InstallOs, os);
     vec![
         ("CheckUpdate", plain(check)),
@@ -71,7 +71,7 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
             "ReadUnitLog",
             plain(muster_state::command::ReadUnitLog {
                 node: "n1".into(),
-                unit: muster_cluster::unit_log::Unit::Kubelet,
+                unit: muster_model::unit_log::Unit::Kubelet,
             }),
         ),
         ("CancelOperation", plain(muster_state::command::CancelOperation { operation: 7 })),

@@ -21,11 +21,11 @@ pub(super) fn commands() -> Vec<(&'static str, CommandEnvelope)> {
         ReleaseSnapshot { cluster: "c1".into(), number: 1, caller: "spiffe://fleet/user/ann".into(), node: None };
     let resealed = rotating::resealed(SecretName::SnapshotKey("c1".into(), id(1)));
     let off = ClusterSpec { etcd_snapshots: Some(false), ..world::spec("c1") };
-    let identity = muster_cluster::etcd::DataIdentity { kube_system_uid: "uid".into(), etcd_cluster_id: "e1".into() };
+    let identity = muster_model::etcd::DataIdentity { kube_system_uid: "uid".into(), etcd_cluster_id: "e1".into() };
     let observed = ObserveEtcdData { cluster: "c1".into(), resets: 0, identity, revision: 76, floor: 77 };
     let advance = muster_state::command::AdvanceRestore {
         cluster: "c1".into(),
-        target: muster_cluster::restore::RestoreTarget { id: 7, snapshot: 1, token: "c1-7".into(), revision: 700 },
+        target: muster_model::restore::RestoreTarget { id: 7, snapshot: 1, token: "c1-7".into(), revision: 700 },
         stage: RestoreStage::Stop,
         action: RestoreAction::Open("01node".into(), JobKind::StopControlPlane),
     };

@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use muster_cluster::host::network::items;
+use muster_model::host::network::items;
 use serde_json::Value;
 
 use super::ip::{self, Family, word_after};

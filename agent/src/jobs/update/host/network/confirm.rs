@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use muster_cluster::Cause;
-use muster_cluster::host::network::items;
+use muster_model::Cause;
+use muster_model::host::network::items;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 

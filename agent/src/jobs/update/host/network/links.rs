@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use muster_cluster::host::network::{SECTIONS, devices};
+use muster_model::host::network::{SECTIONS, devices};
 use serde_json::Value;
 
 use crate::host::Host;

@@ -12,7 +12,7 @@ use muster_agent::jobs::{Job, JobEvent, JobReporter};
 use muster_agent::report::Report;
 use muster_agent::session::journal::Journal;
 use muster_agent::session::phase::{Action, Decider, Input};
-use muster_cluster::job::{JobArgument, RESUME_CONFIG};
+use muster_model::job::{JobArgument, RESUME_CONFIG};
 use muster_state::command::IssueKubeletCertificate;
 use muster_state::{Digest, NodeId};
 use tokio::sync::mpsc;

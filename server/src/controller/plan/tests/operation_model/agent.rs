@@ -1,7 +1,7 @@
 //! The agents. Each reports its machine, and runs one job at a time. A job changes the machine when it
 //! starts, and ends some ticks later.
 
-use muster_cluster::{
+use muster_model::{
     JobArgument,
     certificates::{CertificateValidity, DAY_MS, DEFAULT_LIFETIME_MS},
     configuration::NodeConfiguration,
@@ -79,7 +79,7 @@ impl Machine {
         Facts {
             uuid: format!("u-{}", self.name),
             architecture: "x86_64".into(),
-            self_update: muster_cluster::agent_release::SelfUpdate::Enabled.to_string(),
+            self_update: muster_model::agent_release::SelfUpdate::Enabled.to_string(),
             addresses: vec![self.address.clone()],
             runs_from_memory: self.runs_from_memory,
             disks: vec![disk::Disk { id: DISK.into(), ..disk::Disk::default() }],

@@ -1,6 +1,6 @@
 //! The CAs that each machine has loaded, and the user's and the leader's parts of a rotation.
 
-use muster_cluster::ca_rotation::{Revisions, SigningKey};
+use muster_model::ca_rotation::{Revisions, SigningKey};
 use muster_proto::admin::v1::RotateClusterCaRequest;
 use muster_state::{
     ca_rotation::record::{KeyPair, RotationOptions, RotationPass},

@@ -1,6 +1,6 @@
 //! What really runs, whatever Muster's records say: the machines, their files and etcd.
 
-use muster_cluster::{
+use muster_model::{
     configuration::{
         NodeConfiguration, Settings,
         encryption::{Encryption, FLAG},

@@ -4,7 +4,7 @@
 //! because no decision can foresee a later fault or pause. The evidence is the real state of the
 //! machines, and the model's own memory of what the user asked for.
 
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 use muster_state::{
     JobId,
     maintenance::record::{Purpose, Restored, Step},
@@ -100,7 +100,7 @@ pub(super) struct Memory {
     pub(super) rollout_ignores_window: bool,
     /// The workers' `maxUnavailable`.
     pub(super) budget: usize,
-    pub(super) os_updates: muster_cluster::enums::OsUpdates,
+    pub(super) os_updates: muster_model::enums::OsUpdates,
     pub(super) has_domains: bool,
     pub(super) rotation: super::ca_rotation::RotationMemory,
     /// The machines that the cluster file lists in [`OTHER_POOL`].

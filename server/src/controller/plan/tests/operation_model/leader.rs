@@ -1,7 +1,7 @@
 //! The leader's work against the cluster's API and etcd. It proposes the same commands as
 //! `crate::maintenance::kubernetes`.
 
-use muster_cluster::{
+use muster_model::{
     condition::ClusterCondition,
     configuration::encryption::Key,
     maintenance::{

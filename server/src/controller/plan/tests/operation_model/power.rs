@@ -5,7 +5,7 @@ use muster_state::{
     maintenance::record::Purpose,
     power::{
         Position,
-        record::{Bmc, PowerState, Step, SystemIdentity},
+        record::{Bmc, PowerState, PowerStep, SystemIdentity},
     },
     testing::mk_enrol,
 };
@@ -78,15 +78,15 @@ impl Model {
         }
     }
 
-    fn send_to_bmc(&mut self, at: usize, position: Position, step: Step) {
+    fn send_to_bmc(&mut self, at: usize, position: Position, step: PowerStep) {
         let is_off = self.machines[at].is_off();
         if self.observation_lag > 0 && self.world.state.may_hold_quorum(self.cluster(), &self.name_of(at)) {
             self.query_cluster();
         }
         if is_off == (step.leaves_machine() == PowerState::Off) {
-            self.memory.nodes[at].boots_from_network |= step == Step::NetworkBoot;
+            self.memory.nodes[at].boots_from_network |= step == PowerStep::NetworkBoot;
             self.report_power(at, Some(position), PowerEvent::Done);
-        } else if step == Step::NetworkBoot {
+        } else if step == PowerStep::NetworkBoot {
             self.report_power(at, Some(position), PowerEvent::Failed("it is on".to_owned()));
         } else if self.report_power(at, Some(position), PowerEvent::Send) {
             if is_off {

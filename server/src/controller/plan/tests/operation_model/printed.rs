@@ -1,7 +1,7 @@
 //! What Muster shows its user, who knows no other way out of a problem.
 
+use muster_health::FleetView;
 use muster_state::configuration::Digests;
-use muster_verdict::FleetView;
 
 use super::*;
 use crate::{clusters, nodes, operations::wire::Renderer};
@@ -15,7 +15,7 @@ impl Model {
         let now = jiff::Timestamp::from_millisecond(now_ms.try_into().unwrap()).unwrap();
         let fleet = FleetView { nodes: nodes.iter().collect(), clusters: vec![&cluster], status: None, now };
         let mut lines = vec![self.last_refusal.clone()];
-        for problem in muster_verdict::evaluate(&fleet).problems {
+        for problem in muster_health::evaluate(&fleet).problems {
             lines.push(format!("{}: {}; {}", problem.what, problem.reason, problem.fix_line()));
         }
         for node in &nodes {

@@ -1,6 +1,6 @@
 //! Histories in which a recovery needs new host settings, or meets a change of the encryption keys.
 
-use muster_cluster::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
+use muster_model::maintenance::upgrade::CLEARED_KEYS_VALID_MS;
 
 use super::*;
 use crate::{join::instruction, maintenance::wire};

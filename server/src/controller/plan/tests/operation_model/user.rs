@@ -4,7 +4,7 @@
 //! [`operations`]. The pairwise test and the random histories then include it. If its job may bypass a
 //! rule, say so in `Model::waived_for`.
 
-use muster_cluster::{
+use muster_model::{
     NamedNode, Pool, Role,
     artifact::{Artifact, ArtifactFile, ArtifactKind},
     configuration::encryption::Key,

@@ -1,4 +1,4 @@
-use muster_cluster::claim;
+use muster_model::claim;
 
 use super::{Decision, Enrol, queue::token_suggestion};
 use crate::{

@@ -1,6 +1,6 @@
-use muster_cluster::claim;
+use muster_model::claim;
 
-use muster_cluster::Cause;
+use muster_model::Cause;
 
 use super::{ReportedJob, succeeded::settle_etcd_lock};
 use crate::{

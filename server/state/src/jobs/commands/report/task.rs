@@ -1,4 +1,4 @@
-use muster_cluster::JobArgument;
+use muster_model::JobArgument;
 
 use super::{JobOutcome, emit_job_finished};
 use crate::{

@@ -1,6 +1,6 @@
 //! Checks and applies [`MaintenanceMove::StartJob`](super::MaintenanceMove::StartJob).
 
-use muster_cluster::job::{JobArgument, UndrainedReboot};
+use muster_model::job::{JobArgument, UndrainedReboot};
 
 use super::require;
 use crate::{

@@ -1,7 +1,7 @@
 //! Detects two machines or two agents that share one key, because of a cloned disk, an image of a
 //! joined machine, or a stolen key.
 
-use muster_cluster::claim;
+use muster_model::claim;
 
 use super::RecordHello;
 use crate::{

@@ -1,0 +1,308 @@
+//! The description and suggested fix for each `reason` value of a cluster condition. See
+//! `docs/reference/conditions.md` for details.
+
+use muster_model::claim;
+use muster_model::condition::{CRASH_LOOPING, ClusterCondition as Type};
+use muster_proto::admin::v1::{Cluster, Condition, condition::Status};
+
+use super::{FleetView, Kind, Problem, configuration, control_planes, truncated_list};
+use crate::maintenance::data_pause;
+use crate::show::{self, cluster_name};
+
+/// Precedes the fix in a condition's message, if only the replicated state can tell which command works.
+const FIX: &str = ". Fix: ";
+
+/// Returns the hint for diagnosing the failing static Pod `component` on `node`.
+pub(super) fn inspect_pod(node: &str, component: &str) -> String {
+    let (node, component) = (claim::word(node), claim::word(component));
+    format!(
+        "to read its log: `muster logs {node} --unit {component}`; on the machine, check its manifest in \
+         /etc/kubernetes/manifests"
+    )
+}
+
+/// Converts a cluster condition into a problem with a description and a fix.
+pub(super) fn describe(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> Problem {
+    let (name, what) = (cluster_name(cluster), headline(cluster, kind, condition));
+    // A drift message may quote the values of flags, and problems are copied to support bundles.
+    let message = Some(condition.message.as_str()).filter(|message| !message.is_empty() && kind != Type::Drifted);
+    let message = message.and_then(|it| if condition.reason == "StaleKeys" { it.split(FIX).next() } else { Some(it) });
+    let reason =
+        message.into_iter().chain([show::condition_summary(condition).as_str()]).collect::<Vec<_>>().join("; ");
+    let problem_kind = match kind {
+        Type::SnapshotRecent => Kind::SnapshotOld,
+        Type::EtcdDataIntact => Kind::SafetyPause,
+        Type::AddonsReady => Kind::AddonNotReady,
+        _ if configuration::covers(kind) => Kind::ConfigurationMismatch,
+        _ => Kind::ClusterUnhealthy,
+    };
+    let problem = Problem::new(problem_kind, &name, &what, &reason, &fix(known, cluster, kind, condition));
+    Problem { condition: Some(<&str>::from(kind).to_owned()), ..problem }
+}
+
+/// Describes a condition in one clause.
+pub(super) fn headline(cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+    // Node and member names come from the cluster and are untrusted.
+    let nodes: Vec<String> = condition.nodes.iter().map(|node| claim::word(node)).collect();
+    let (name, nodes) = (&cluster_name(cluster), &truncated_list(nodes.iter().map(String::as_str)));
+    let on = if nodes.is_empty() { String::new() } else { format!(" on {nodes}") };
+    let member = if nodes.is_empty() { "a member".to_owned() } else { format!("member {nodes}") };
+    let component = if kind == Type::SchedulerReady { "scheduler" } else { "controller manager" };
+    match (kind, condition.reason.as_str()) {
+        (Type::CertificatesValid, "NotReported") => format!("certificates of {nodes} in {name} are unknown"),
+        (Type::ConfigurationApplied | Type::Drifted, _) if condition.status() == Status::Unknown => {
+            format!("the configuration of {name} is unknown{on}")
+        }
+        _ if condition.status() == Status::Unknown => format!("the health of {name} is unknown"),
+        (Type::CertificatesValid, "Expired") => format!("certificates of {name} have expired{on}"),
+        (Type::CertificatesValid, "CAExpired") => format!("a CA of {name} has expired"),
+        (Type::CertificatesValid, "KeysExposed") => format!("the new keys of {name} are exposed"),
+        (Type::CertificatesValid, "StaleKeys") => format!("machines of {name} claim later keys than Muster has"),
+        (Type::CertificatesValid, "CAExpiring" | "CAExpiresSoon") => format!("a CA of {name} is going to expire"),
+        (Type::CertificatesValid, "ManualRenewalDue") => {
+            format!("certificates of {nodes} in {name} must be renewed by hand")
+        }
+        (Type::CertificatesValid, _) => format!("certificates of {nodes} in {name} are not renewed"),
+        (Type::EtcdDataIntact, _) => format!("the etcd of {name} holds other or older data, so Muster has paused it"),
+        (Type::EtcdQuorum, _) => format!("the etcd of {name} has lost its quorum"),
+        (Type::EtcdWritable, "NoSpace") => format!("the etcd of {name} is out of space (NOSPACE) and refuses writes"),
+        (Type::EtcdWritable, "Corrupt") => format!("the etcd of {name} reports corrupt data{on}"),
+        (Type::EtcdWritable, _) => format!("the etcd of {name} has an active alarm"),
+        (Type::EtcdMembersReady, "MemberWithoutNode") => format!("{member} of the etcd of {name} has no Node"),
+        (Type::EtcdMembersReady, "LearnerNotPromoted") => format!("{member} of the etcd of {name} is still a learner"),
+        (Type::EtcdMembersReady, _) => format!("{member} of the etcd of {name} does not answer"),
+        (Type::EtcdSpaceAvailable, "JoinQuotaTooSmall") => {
+            format!("no control plane can join {name}: its etcd quota would be too small")
+        }
+        (Type::EtcdSpaceAvailable, _) => format!("the etcd of {name} is close to its quota{on}"),
+        (Type::ApiServersReady, "CrashLoop") => format!("the API server of {name} is in a crash loop{on}"),
+        (Type::ApiServersReady, "NotRunning") => format!("the API server of {name} is not running{on}"),
+        (Type::ApiServersReady, "Untrusted") => format!("the API server of {name} has an untrusted certificate{on}"),
+        (Type::ApiServersReady, _) => format!("the API server of {name} is not ready{on}"),
+        (Type::ApiAccess, _) => format!("the leader can't use the API of {name}"),
+        (Type::VirtualIpReady, reason) => virtual_ip_headline(reason, name, &on),
+        (Type::EndpointReady, "EndpointNotReady") => {
+            format!("the endpoint of {name} has no ready API server behind it")
+        }
+        (Type::EndpointReady, _) => format!("the endpoint of {name} is unreachable"),
+        (Type::ControllerManagerReady | Type::SchedulerReady, reason) if reason == "NotRunning" || !on.is_empty() => {
+            format!("the {component} of {name} is not running{on}")
+        }
+        (Type::ControllerManagerReady | Type::SchedulerReady, _) => {
+            format!("the {component} of {name} does not renew its Lease")
+        }
+        (Type::NodesReady, "NodeMissing") => format!("Nodes of {name} were deleted: {nodes}"),
+        (Type::NodesReady, _) => format!("Nodes of {name} are not Ready: {nodes}"),
+        (Type::NodeResourcesAvailable, _) => format!("{name} is short of resources{on}, so Pods are evicted"),
+        (Type::DnsReady, "Starting") => format!("the DNS of {name} has not started yet"),
+        (Type::DnsReady, _) => format!("the DNS of {name} has no ready endpoints"),
+        (Type::AddonsReady, "Failed") => format!("an add-on of {name} could not be applied"),
+        (Type::AddonsReady, "Pending") => format!("an add-on of {name} is not applied yet"),
+        (Type::AddonsReady, "Progressing") => format!("an add-on of {name} has not rolled out yet"),
+        (Type::AddonsReady, _) => format!("an add-on of {name} is failing"),
+        (Type::SnapshotRecent, _) => format!("{name} has had no etcd snapshot for hours"),
+        (Type::ConfigurationApplied, "RolloutCancelled") => format!("the rollout of {name} was cancelled"),
+        (Type::ConfigurationApplied, "NodesAhead") => format!("the backup is older than the cluster {name}"),
+        (Type::ConfigurationApplied, _) => format!("the configuration of {name} is not applied{on}"),
+        (Type::Drifted, _) => format!("{name} has drifted from its cluster file{on}"),
+    }
+}
+
+fn fix(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+    let (name, endpoint) = (cluster_name(cluster), show::endpoint(cluster));
+    let node = condition.nodes.first().map_or("NODE", String::as_str);
+    match (kind, condition.reason.as_str()) {
+        (Type::CertificatesValid, _) => fix_certificates(cluster, condition),
+        (_, "Unreachable") => {
+            "check that the API server runs, and that either a control plane's agent is connected or \
+                               the servers can reach the control planes"
+                .to_owned()
+        }
+        _ if condition.status() == Status::Unknown => {
+            format!("to see what is unknown: `muster cluster describe {name}`")
+        }
+        (Type::EtcdDataIntact, _) => data_pause(cluster).map(|pause| pause.next.clone()).unwrap_or_default(),
+        (Type::EtcdQuorum | Type::EtcdMembersReady, _) => fix_members(known, cluster, kind, condition),
+        (Type::EtcdWritable, reason) => fix_alarm(reason),
+        (Type::EtcdSpaceAvailable, reason) => fix_space(reason).to_owned(),
+        (Type::ApiAccess, "Forbidden") if cluster.credentials.is_none() => {
+            "wait: Muster reinstalls its RBAC within 5 minutes. If it does not, see why: `muster events`".to_owned()
+        }
+        (Type::ApiAccess, "Unauthorized" | "Forbidden" | "NoKey") => format!(
+            "to print the permissions that it needs: `muster cluster rbac {name} --link user:NAME`; to replace its \
+             credentials: `muster cluster credentials {name} --kubeconfig FILE`"
+        ),
+        (_, "Untrusted") => "check that the API server's certificate is valid, and from the cluster's CA".to_owned(),
+        (Type::ApiAccess, _) => {
+            "check the load and the log of the API servers: `muster logs NODE --unit kube-apiserver`".to_owned()
+        }
+        (Type::VirtualIpReady, reason) => fix_virtual_ip(reason).to_owned(),
+        (Type::EndpointReady, _) => {
+            format!("check the load balancer, virtual IP address or DNS record of {endpoint}, and its backends")
+        }
+        (Type::ApiServersReady, _) => inspect_pod(node, "kube-apiserver"),
+        (Type::ControllerManagerReady, _) => inspect_pod(node, "kube-controller-manager"),
+        (Type::SchedulerReady, _) => inspect_pod(node, "kube-scheduler"),
+        (Type::NodesReady, "NodeMissing") => format!(
+            "on the machine: `systemctl restart kubelet`; if it is gone for good: `muster node remove {} --powered-off`",
+            claim::word(node)
+        ),
+        (Type::NodesReady, _) => {
+            let node = claim::word(node);
+            format!("`kubectl describe node {node}`; if its machine is gone for good: `kubectl delete node {node}`")
+        }
+        (Type::NodeResourcesAvailable, reason) => fix_pressure(reason),
+        (Type::DnsReady, _) => "`kubectl -n kube-system describe deployment,pods -l k8s-app=kube-dns`".to_owned(),
+        (Type::AddonsReady, reason) => fix_addon(&name, reason),
+        (Type::SnapshotRecent, _) => format!("fix the cause, then: `muster cluster snapshot take {name}`"),
+        (Type::ConfigurationApplied | Type::Drifted, _) => fix_configuration(&name, kind, condition),
+    }
+}
+
+fn fix_members(known: &FleetView<'_>, cluster: &Cluster, kind: Type, condition: &Condition) -> String {
+    let (name, node) = (cluster_name(cluster), condition.nodes.first().map_or("NODE", String::as_str));
+    match (kind, condition.reason.as_str()) {
+        (Type::EtcdQuorum, _) if condition.message.contains(CRASH_LOOPING) => format!(
+            "fix the error that etcd logs, and do not reset any control plane. If its data is damaged on most of \
+             them (docs/clusters/restore-etcd.md): `muster cluster restore {name}`"
+        ),
+        (Type::EtcdMembersReady, _) if condition.message.contains(CRASH_LOOPING) => format!(
+            "fix the error that etcd logs. If this member's data is damaged: {}",
+            control_planes::removal(known, cluster, node)
+        ),
+        (Type::EtcdQuorum, _) => format!(
+            "start the control planes that are down, and do not reset any of them. Where one runs: \
+             `muster logs NODE --unit etcd`; only if most of them are lost for good: `muster cluster restore {name}`"
+        ),
+        (Type::EtcdMembersReady, "MemberWithoutNode") => format!(
+            "to remove it: {}. kubeadm reset does not remove a member once its Node is deleted. To keep it, on \
+             the machine: `systemctl restart kubelet`",
+            control_planes::member_removal(known, cluster, node)
+        ),
+        (Type::EtcdMembersReady, "LearnerNotPromoted") => {
+            let remove = control_planes::remove_member_command(cluster, node);
+            format!("finish the join of its machine; if that is gone: {remove}")
+        }
+        _ => format!(
+            "start its machine, or if it runs: `muster logs {} --unit etcd`; if it is gone for good: {}",
+            claim::word(node),
+            control_planes::removal(known, cluster, node)
+        ),
+    }
+}
+
+fn fix_addon(name: &str, reason: &str) -> String {
+    match reason {
+        "Failed" => "correct the add-on, then: `muster cluster apply -f FILE`".to_owned(),
+        _ => format!(
+            "to list the add-ons: `muster describe cluster {name}`; for details: `kubectl -n NAMESPACE describe KIND NAME`. \
+             To roll back, apply the previous cluster file"
+        ),
+    }
+}
+
+fn fix_pressure(reason: &str) -> String {
+    let action = match reason {
+        "DiskPressure" => "free disk space. To find the full file system: `df -h`, `df -i`",
+        "MemoryPressure" => "stop or limit what uses the memory. To find it: `ps aux --sort -rss`",
+        _ => "stop or limit what starts the processes and threads. To find it: `ps -eo nlwp,comm --sort -nlwp`",
+    };
+    // The default of the kubelet's evictionPressureTransitionPeriod.
+    format!("on the machine: {action}. The kubelet reports the pressure for 5 more minutes")
+}
+
+fn fix_space(reason: &str) -> &'static str {
+    match reason {
+        "JoinQuotaTooSmall" => "raise quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)",
+        _ => {
+            "on a control plane: `etcdctl defrag --cluster`; if that frees too little, delete objects or raise \
+              quota-backend-bytes in the cluster file (docs/troubleshooting/etcd-space.md)"
+        }
+    }
+}
+
+fn fix_alarm(reason: &str) -> String {
+    match reason {
+        "NoSpace" => "on a control plane (docs/troubleshooting/etcd-space.md): `etcdctl compact REVISION`, \
+                      `etcdctl defrag --cluster`, `etcdctl alarm disarm`"
+            .to_owned(),
+        "Corrupt" => {
+            "replace that member (docs/clusters/replace-control-plane.md), then on a control plane: `etcdctl alarm \
+             disarm`"
+                .to_owned()
+        }
+        _ => "on a control plane (docs/reference/conditions.md): `etcdctl alarm list`".to_owned(),
+    }
+}
+
+fn virtual_ip_headline(reason: &str, name: &str, on: &str) -> String {
+    match reason {
+        "MultipleHolders" => format!("several control planes hold the virtual IP of {name}"),
+        "NoHolder" => format!("no control plane holds the virtual IP of {name}"),
+        "NotTheEndpoint" => format!("the endpoint of {name} does not use its virtual IP"),
+        _ => format!("the virtual IP of {name} is not configured{on}"),
+    }
+}
+
+fn fix_virtual_ip(reason: &str) -> &'static str {
+    match reason {
+        "MultipleHolders" => "allow VRRP (IP protocol 112) between the control planes in any firewalls",
+        "NotTheEndpoint" => "point the endpoint's DNS name at the virtual IP",
+        "Pending" => "check that the agents of all control planes are connected",
+        _ => "on a control plane (docs/provisioning/ha-endpoint.md): `journalctl -u muster-virtual-ip`",
+    }
+}
+
+fn fix_configuration(name: &str, kind: Type, condition: &Condition) -> String {
+    match (kind, condition.reason.as_str()) {
+        (Type::Drifted, _) if ["DaemonSet ", "Deployment "].iter().any(|it| condition.message.starts_with(it)) => {
+            format!(
+                "to see the local changes: `muster cluster describe {name}`. To keep them, declare them in an add-on \
+             (docs/clusters/add-ons.md); to discard them, on a control plane: `kubeadm upgrade node phase addon all`"
+            )
+        }
+        (Type::Drifted, _) => format!(
+            "to see the local changes: `muster cluster describe {name}`. To keep them, add the lines that it prints to the \
+             cluster file and apply it; to discard them: `muster cluster apply -f FILE --overwrite-drift`"
+        ),
+        (_, "RolloutCancelled") => {
+            "apply the new or the previous cluster file: `muster cluster apply -f FILE`".to_owned()
+        }
+        (_, "NodesAhead") => "apply the current cluster file: `muster cluster apply -f FILE`".to_owned(),
+        (_, "NodesLeftBehind") => {
+            "fix those nodes, then: `muster cluster apply -f FILE`; afterwards, for each that stays \
+             cordoned: `muster node uncordon NAME`"
+                .to_owned()
+        }
+        (_, "RolloutDeferred") => format!("to wait for it: `muster wait cluster/{name} --for ready`"),
+        (_, "RolloutBlocked") => {
+            "once the API is available and any named cause is fixed: `muster cluster apply -f FILE`".to_owned()
+        }
+        (_, "Restored") => "apply the cluster file again: `muster cluster apply -f FILE`".to_owned(),
+        _ => format!("to see what the update waits for: `muster cluster describe {name}`"),
+    }
+}
+
+fn fix_certificates(cluster: &Cluster, condition: &Condition) -> String {
+    let name = cluster.spec.as_ref().map_or("", |spec| &spec.name);
+    let next = match condition.reason.as_str() {
+        "CAExpiring" | "CAExpiresSoon" => &format!("replace it: `muster cluster rotate-ca {name}`"),
+        "CAExpired" => &format!("replace it without an overlap: `muster cluster rotate-ca {name} --compromised`"),
+        "KeysExposed" => &format!(
+            "unlock or remove that node, then replace them again: `muster cluster rotate-ca {name} --compromised`"
+        ),
+        "StaleKeys" => condition.message.split_once(FIX).map_or("", |(_, fix)| fix),
+        "ManualRenewalDue" => {
+            "to list them: `muster describe node NAME`; have their CA sign new ones (docs/clusters/certificates.md)"
+        }
+        "NotReported" => {
+            "check that the agent runs and is up to date; on the machine: `kubeadm certs check-expiration`"
+        }
+        _ => {
+            let mut named =
+                cluster.control_plane_certificates.iter().filter(|it| condition.nodes.contains(&it.node_name));
+            named.find(|plane| !plane.next.is_empty()).map_or("", |plane| &plane.next)
+        }
+    };
+    if next.is_empty() { format!("`muster cluster describe {}`", cluster_name(cluster)) } else { next.to_owned() }
+}
